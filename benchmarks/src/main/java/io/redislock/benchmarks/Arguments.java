@@ -8,6 +8,8 @@ import java.util.Iterator;
 import java.util.List;
 
 import io.lettuce.core.RedisURI;
+import io.redislock.benchmarks.suites.Suite;
+import io.redislock.benchmarks.suites.Suites;
 import org.jspecify.annotations.Nullable;
 
 /** What the command line asks for. */

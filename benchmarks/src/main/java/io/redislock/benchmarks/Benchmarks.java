@@ -3,6 +3,16 @@ package io.redislock.benchmarks;
 import java.io.PrintStream;
 
 import io.lettuce.core.RedisURI;
+import io.redislock.benchmarks.report.Report;
+import io.redislock.benchmarks.results.Environment;
+import io.redislock.benchmarks.results.Numbers;
+import io.redislock.benchmarks.results.ResultFile;
+import io.redislock.benchmarks.results.Results;
+import io.redislock.benchmarks.results.Row;
+import io.redislock.benchmarks.results.ServerCounters;
+import io.redislock.benchmarks.suites.Bench;
+import io.redislock.benchmarks.suites.Suite;
+import io.redislock.benchmarks.suites.Suites;
 import io.redislock.testsupport.EmbeddedRedis;
 import org.jspecify.annotations.Nullable;
 
