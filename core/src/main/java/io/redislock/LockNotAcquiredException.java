@@ -1,9 +1,8 @@
 package io.redislock;
 
+import io.redislock.internal.protocol.WireText;
 import java.time.Duration;
 import java.util.Optional;
-
-import io.redislock.internal.protocol.WireText;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -19,6 +18,18 @@ public final class LockNotAcquiredException extends RedisLockException {
     private final Duration waited;
     private final @Nullable Duration holderRemaining;
     private final @Nullable Duration heldHereFor;
+
+    /**
+     * For a lock that another process holds.
+     *
+     * @param key the key as the caller gave it
+     * @param attempts how many attempts there were, at least 1
+     * @param waited time from the subscription to the last answer
+     * @param holderRemaining what is left of the holder's lease, {@code null} when unknown or unlimited
+     */
+    public LockNotAcquiredException(String key, long attempts, Duration waited, @Nullable Duration holderRemaining) {
+        this(key, attempts, waited, holderRemaining, null);
+    }
 
     /**
      * @param key the key as the caller gave it

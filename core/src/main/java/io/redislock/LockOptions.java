@@ -1,10 +1,9 @@
 package io.redislock;
 
+import io.redislock.internal.lease.Expiry;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
-
-import io.redislock.internal.lease.Expiry;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -40,6 +39,7 @@ public final class LockOptions {
     private final @Nullable Duration maxHold;
     private final Duration holdAtLeast;
     private final boolean fenced;
+    private final boolean finishOnCancel;
 
     private LockOptions(Draft draft) {
         this.name = draft.name;
@@ -53,6 +53,7 @@ public final class LockOptions {
         this.maxHold = draft.maxHold;
         this.holdAtLeast = draft.holdAtLeast;
         this.fenced = draft.fenced;
+        this.finishOnCancel = draft.finishOnCancel;
     }
 
     /**
@@ -254,6 +255,21 @@ public final class LockOptions {
         return new LockOptions(draft);
     }
 
+    /**
+     * Lets work that has begun run to its end under the lock when the call is cancelled. Its values are then discarded
+     * and its error is logged. A cancel still ends the wait for the lock, and a lost lock still cancels the work.
+     * Without this option a cancel cancels the work. It has no effect on {@code acquire}.
+     *
+     * <p>Not for endless streams: after a cancel they run without backpressure until the maximum hold.
+     *
+     * @return a changed copy
+     */
+    public LockOptions finishOnCancel() {
+        Draft draft = draft();
+        draft.finishOnCancel = true;
+        return new LockOptions(draft);
+    }
+
     /** {@return the name in metrics, see {@link #name(String)}} */
     public String name() {
         return name;
@@ -313,6 +329,11 @@ public final class LockOptions {
         return fenced;
     }
 
+    /** {@return whether work outlasts a cancel, see {@link #finishOnCancel()}} */
+    public boolean isFinishOnCancel() {
+        return finishOnCancel;
+    }
+
     @Override
     public boolean equals(@Nullable Object other) {
         return other instanceof LockOptions that
@@ -326,13 +347,14 @@ public final class LockOptions {
                 && commandTimeout.equals(that.commandTimeout)
                 && Objects.equals(maxHold, that.maxHold)
                 && holdAtLeast.equals(that.holdAtLeast)
-                && fenced == that.fenced;
+                && fenced == that.fenced
+                && finishOnCancel == that.finishOnCancel;
     }
 
     @Override
     public int hashCode() {
         return Objects.hash(name, expiry, maxRetries, retryDelay, maxRetryDelay, jitter, waitAtMost, commandTimeout,
-                maxHold, holdAtLeast, fenced);
+                maxHold, holdAtLeast, fenced, finishOnCancel);
     }
 
     @Override
@@ -344,7 +366,8 @@ public final class LockOptions {
                 + ", commandTimeout=" + commandTimeout()
                 + ", maxHold=" + (maxHold == null ? LONGEST_WORK + " around work"
                         : maxHold.equals(NO_RENEWAL) ? "not renewed" : maxHold)
-                + ", holdAtLeast=" + holdAtLeast + ", fenced=" + fenced + ']';
+                + ", holdAtLeast=" + holdAtLeast + ", fenced=" + fenced
+                + (finishOnCancel ? ", finishOnCancel" : "") + ']';
     }
 
     private Draft draft() {
@@ -360,6 +383,7 @@ public final class LockOptions {
         draft.maxHold = maxHold;
         draft.holdAtLeast = holdAtLeast;
         draft.fenced = fenced;
+        draft.finishOnCancel = finishOnCancel;
         return draft;
     }
 
@@ -376,5 +400,6 @@ public final class LockOptions {
         @Nullable Duration maxHold;
         Duration holdAtLeast = Duration.ZERO;
         boolean fenced;
+        boolean finishOnCancel;
     }
 }

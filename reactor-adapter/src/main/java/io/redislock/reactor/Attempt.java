@@ -1,14 +1,13 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-import java.util.concurrent.RejectedExecutionException;
-
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.StoreFailure;
+import java.time.Duration;
+import java.util.concurrent.RejectedExecutionException;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
 import reactor.util.context.Context;
@@ -79,7 +78,7 @@ final class Attempt implements CoreSubscriber<Answer<AcquireReply>> {
     /** Releases the key that it may have acquired although it failed. */
     void cleanUpAfter(Throwable failure) {
         if (failure instanceof StoreFailure store) {
-            environment().table().whenOver(store, () -> release(true));
+            environment().closing().whenOver(store, () -> release(true));
         }
     }
 

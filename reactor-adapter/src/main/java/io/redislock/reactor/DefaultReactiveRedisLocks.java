@@ -1,10 +1,5 @@
 package io.redislock.reactor;
 
-import java.security.SecureRandom;
-import java.time.Duration;
-import java.util.List;
-import java.util.Objects;
-
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.Expiry;
@@ -13,37 +8,51 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.OwnerValue;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.time.Deadlines;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Scheduler;
 import reactor.util.context.ContextView;
 
 /** The API on a {@link LockStore}: checks arguments and puts the parts together. */
 final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
 
     private final LockEnvironment environment;
+    private final LockTable table;
+    private final @Nullable Scheduler scheduler;
     private final String keyPrefix;
     private final LockOptions defaults;
     private final LowLevelOperations lowLevel;
     private final Mono<Void> closing;
 
-    /** @param closeTimeout how long closing waits for what is under way */
-    DefaultReactiveRedisLocks(LockEnvironment environment, String keyPrefix, LockOptions defaults,
-            Duration closeTimeout) {
-        this.environment = environment;
+    /** @param signals where signals are delivered; {@code null} for the thread on which they arise */
+    DefaultReactiveRedisLocks(LockStore store, OwnerTokens tokens, LeaseClock clock, @Nullable Scheduler signals,
+            LocksSettings settings) {
+        Closing phases = new Closing();
+        this.table = new LockTable(store, clock, phases);
+        this.environment = new LockEnvironment(store, tokens, clock, signals, new SafeListener(settings.listeners()),
+                settings.fencingRetention(), table, phases, new Deadlines(clock::nanoTime));
+        this.scheduler = settings.scheduler();
+        this.keyPrefix = settings.keyPrefix();
+        this.defaults = settings.defaults();
         requireFencing(defaults);
-        this.keyPrefix = keyPrefix;
-        this.defaults = defaults;
-        this.lowLevel = new LowLevelOperations(environment, defaults);
-        this.closing = Mono.defer(() -> environment.table().close(closeTimeout))
+        this.lowLevel = new LowLevelOperations(environment, table, defaults);
+        this.closing = phases.close(settings.drainTimeout(), settings.closeTimeout(), table::dismiss)
                 .then(Mono.defer(environment.store()::close))
                 .doOnTerminate(environment.deadlines()::close)
                 .cache();
-        environment.store().watch(environment.table());
+        store.watch(table);
     }
 
     /** For tests, on any store and by any clock. {@code InMemoryLocks}, in test-locks, calls this by reflection. */
     DefaultReactiveRedisLocks(LockStore store, LeaseClock clock, LockOptions defaults, LockListener... listeners) {
-        this(new LockEnvironment(store, new OwnerTokens(new SecureRandom()), clock, null,
-                new SafeListener(List.of(listeners))), "", defaults, Duration.ofSeconds(5));
+        this(store, new OwnerTokens(new SecureRandom()), clock, null,
+                new LocksSettings("", defaults, List.of(listeners)));
     }
 
     @Override
@@ -88,7 +97,13 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
 
     @Override
     public LocksInUse inUse() {
-        return environment.table().inUse();
+        List<LocksInUse.Held> held = new ArrayList<>();
+        List<LocksInUse.Waiting> waiting = new ArrayList<>();
+        table.inspect(lease -> {
+            RedisLock lock = new LockHandle(lease);
+            held.add(new LocksInUse.Held(lock.key(), lease.heldFor(), lock.remaining(), lock.fencingToken()));
+        }, (first, callers) -> waiting.add(new LocksInUse.Waiting(first.key().name(), callers, first.waited())));
+        return new LocksInUse(List.copyOf(held), List.copyOf(waiting));
     }
 
     @Override
@@ -104,7 +119,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
             requireFencing(options);
             lockKey.companion(); // throws if the key cannot have one
         }
-        return new MonoDiscardOnCancel<>(() -> new Waiter(environment, lockKey, options, emptyWhenBusy),
+        return new MonoDiscardOnCancel<>(
+                () -> new Acquisition(new Waiter(environment, table, lockKey, options, emptyWhenBusy), scheduler),
                 environment.scheduler());
     }
 

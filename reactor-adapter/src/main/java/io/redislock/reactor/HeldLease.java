@@ -1,13 +1,5 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-import java.util.Objects;
-import java.util.Optional;
-import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicLongFieldUpdater;
-import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
-
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.LockState;
@@ -15,7 +7,14 @@ import io.redislock.internal.lease.Lease;
 import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.time.Deadline;
-import io.redislock.reactor.internal.work.WorkEnd;
+import io.redislock.reactor.internal.work.WorkScope;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLongFieldUpdater;
+import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
@@ -61,6 +60,8 @@ final class HeldLease extends Deadline {
     private volatile ContextView context = Context.empty();
     private volatile boolean delivered;
     private volatile boolean disarmed;
+    /** Whether closing waits for it. Guarded by this object's monitor. */
+    private boolean inUse = true;
     private volatile @Nullable HolderRelease release;
     private volatile @Nullable Extensions extensions;
     private volatile @Nullable OwnershipCheck ownershipCheck;
@@ -84,10 +85,12 @@ final class HeldLease extends Deadline {
         this.startNanos = environment.clock().nanoTime();
         this.keyEndNanos = startNanos + options().expiry().toNanos();
         this.lease = new Lease(environment.clock(), validity, this::onLoss);
+        environment.closing().leaseBegun();
     }
 
     /** Called once, before the subscriber gets the lock. */
-    void begin() {
+    void begin(ContextView subscriber) {
+        context = subscriber;
         arm();
     }
 
@@ -130,14 +133,17 @@ final class HeldLease extends Deadline {
         return options().maxHold().map(maxHold -> maxHold.minus(heldFor())).orElse(FOREVER);
     }
 
-    /** The subscriber owns the handle now. Renews the lease while the handle is reachable, if the options say so. */
-    void onDelivered(LockHandle handle, ContextView subscriber) {
-        context = subscriber;
+    /** The subscriber owns the handle now. */
+    void onDelivered() {
         delivered = true;
+    }
+
+    /** Renews the lease while the handle is reachable, if the options say so. */
+    void renewWhileReachable(Object handle) {
         if (options().maxHold().isEmpty()) {
             return;
         }
-        Renewal begun = new Renewal(this, handle, subscriber);
+        Renewal begun = new Renewal(this, handle, context);
         renewal = begun;
         begun.begin();
         if (!lease.isHeld()) {
@@ -262,29 +268,35 @@ final class HeldLease extends Deadline {
     void end() {
         lease.release();
         stopTimers();
+        outOfUse();
         if (lease.loss().isEmpty()) {
             lost.tryEmitEmpty();
         }
     }
 
     /**
-     * This lease as that of the next holder; {@code null} when that would differ from a lease of its own: when
-     * something of the work may still run, when the key may change without the next holder, or when another than this
-     * holder may use its owner value.
+     * This lease as that of the next holder; {@code null} when that would differ from a lease of its own: when the
+     * key may change without the next holder, or when another than this holder may use its owner value.
      */
-    @Nullable HeldLease handOnTo(Waiter next, WorkEnd work) {
+    @Nullable HeldLease handOnTo(LockOptions next) {
         SharedLease common = shared == null ? new SharedLease(environment, owned, startNanos) : shared;
-        boolean alike = !options().isFenced() && next.wants(options())
-                && next.options().commandTimeout().equals(options().commandTimeout())
+        boolean alike = !options().isFenced() && serves(options(), next)
+                && next.commandTimeout().equals(options().commandTimeout())
                 && common.mayBeHandedOn(lease.validity().remaining(environment.clock()))
                 && lease.loss().isEmpty() && lease.isBeforeDeadline() && leaveFor().toMillis() <= 0;
-        boolean untouched = !work.isCancelled() && !owned.copyMayFollow() && extensions == null
-                && ownershipCheck == null;
+        boolean untouched = !owned.copyMayFollow() && extensions == null && ownershipCheck == null;
         if (!alike || !untouched || !SHOWN_VALUE.compareAndSet(this, null, environment.tokens().next().value())) {
             return null;
         }
-        return new HeldLease(environment, new OwnedKey(owned.key(), owned.value(), next.options(), false),
+        return new HeldLease(environment, new OwnedKey(owned.key(), owned.value(), next, false),
                 lease.validity(), fencingToken, common);
+    }
+
+    /** Whether a lock that was acquired with some options has what others want. */
+    static boolean serves(LockOptions acquired, LockOptions wanted) {
+        return wanted.expiry().equals(acquired.expiry()) && wanted.isFenced() == acquired.isFenced()
+                && wanted.maxHold().equals(acquired.maxHold())
+                && wanted.holdAtLeast().equals(acquired.holdAtLeast());
     }
 
     /** The owner value. A lease is not handed on once its holder has asked for it, and could release by it later. */
@@ -308,9 +320,25 @@ final class HeldLease extends Deadline {
 
     /** The locks are closed: the loss is reported to the work under the lock, then the lock is released. */
     void close() {
-        if (!lease.lose(LockLoss.CLOSED)) {
+        if (!lease.lose(LockLoss.CLOSED) && !isWorkRunning()) {
             releaseNow(context);
         }
+    }
+
+    /** Such work releases the lock itself, once it has ended. */
+    private boolean isWorkRunning() {
+        WorkScope scope = WorkScope.ofAcquisition(context);
+        return scope != null && scope.isRunning();
+    }
+
+    private void outOfUse() {
+        synchronized (this) {
+            if (!inUse) {
+                return;
+            }
+            inUse = false;
+        }
+        environment.closing().leaseEnded();
     }
 
     /** The handle was dropped without a release. */
@@ -328,7 +356,7 @@ final class HeldLease extends Deadline {
     /** Called on the thread that finds the loss, which may be any caller's: so the loss is announced on another. */
     private void onLoss(LockLoss reason) {
         Duration heldFor = heldFor();
-        environment.table().begin();
+        environment.closing().begin();
         try {
             Schedulers.parallel().schedule(() -> announce(reason, heldFor));
         } catch (RejectedExecutionException shutDown) {
@@ -338,15 +366,18 @@ final class HeldLease extends Deadline {
 
     private void announce(LockLoss reason, Duration heldFor) {
         stopTimers();
-        environment.table().lost(this);
+        environment.events().lost(this);
         reportLoss(reason, heldFor);
         try {
             lost.tryEmitValue(reason);
         } finally {
-            if (reason == LockLoss.CLOSED) {
-                releaseNow(context);
+            if (!isWorkRunning()) {
+                if (reason == LockLoss.CLOSED) {
+                    releaseNow(context);
+                }
+                outOfUse();
             }
-            environment.table().end();
+            environment.closing().end();
         }
     }
 

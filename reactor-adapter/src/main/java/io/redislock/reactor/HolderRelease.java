@@ -1,12 +1,11 @@
 package io.redislock.reactor;
 
-import java.util.Objects;
-import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
-
 import io.redislock.LockLoss;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.Release.Outcome;
 import io.redislock.reactor.internal.work.WorkEnd;
+import java.util.Objects;
+import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
@@ -63,13 +62,13 @@ final class HolderRelease {
         if (!BEGUN.compareAndSet(this, 0, 1)) {
             return;
         }
-        environment.table().begin(); // until there is an outcome, or a release of the key, which closing awaits as well
+        environment.closing().begin(); // until there is an outcome, or a release of the key, which closing awaits too
         context = caller;
         Steps.run(held::end);
         WorkEnd work = WorkEnd.before(caller);
-        if (work == null || !environment.table().isWaitedFor(held)
-                || !environment.store().afterwards(held.owned().key(), work.isOnAllThreads(),
-                        () -> environment.table().handOn(this, work))) {
+        if (work == null || !environment.events().isWaitedFor(held)
+                || !environment.store().afterwards(held.owned().key(), work == WorkEnd.ON_ALL_THREADS,
+                        () -> environment.events().handOn(this))) {
             releaseKey();
         }
     }
@@ -87,7 +86,7 @@ final class HolderRelease {
             held.logLoss(foundLoss, held.heldFor()); // the listener was told of the release, and each lock has one end
         }
         Steps.run(() -> outcome.tryEmitValue(proven));
-        environment.table().end();
+        environment.closing().end();
     }
 
     /** Releases the key on the server. */
@@ -98,7 +97,7 @@ final class HolderRelease {
         }
         Release release = Release.awaited(environment, held.owned(), held.keyMayLiveFor(), held.leaveFor(), context,
                 this::answered);
-        environment.table().end();
+        environment.closing().end();
         held.stopExtensions(() -> send(release));
     }
 
@@ -106,7 +105,7 @@ final class HolderRelease {
     private void send(Release release) {
         environment.store().together(held.owned().key(), () -> {
             release.start();
-            environment.table().releaseSent(held);
+            environment.events().releaseSent(held);
         });
     }
 

@@ -1,15 +1,15 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.function.LongConsumer;
-
 import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.StoreFailure;
-import io.redislock.reactor.internal.work.WorkEnd;
+import java.time.Duration;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.function.LongConsumer;
+import java.util.function.ObjIntConsumer;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
@@ -71,7 +71,7 @@ final class LockEntry {
         return on(now -> {
             if (waiter.isCancelled()) {
                 steps.then(waiter::abandoned);
-            } else if (table.isClosed()) {
+            } else if (waiter.isRefused()) {
                 steps.then(() -> waiter.unavailable(Unavailable.closed(waiter.key())));
             } else {
                 held &= waiters.size() > 0; // so that the first one asks, and learns how long the lease lasts
@@ -157,10 +157,10 @@ final class LockEntry {
      * The holder releases the lock after its work, of which nothing runs any more. The next waiter gets it under the
      * same lease if that is possible; else it is released on the server. Returns false when the entry has ended.
      */
-    boolean workEnded(HolderRelease release, WorkEnd work) {
+    boolean workEnded(HolderRelease release) {
         return on(now -> {
-            Waiter next = holder == release.held() && !table.isClosed() ? waiters.first() : null;
-            HeldLease lease = next == null ? null : release.held().handOnTo(next, work);
+            Waiter next = holder == release.held() && !table.closing().isClosed() ? waiters.first() : null;
+            HeldLease lease = next == null ? null : release.held().handOnTo(next.options());
             if (lease == null) {
                 steps.send(release::releaseKey);
                 return;
@@ -241,18 +241,19 @@ final class LockEntry {
         }));
     }
 
-    /** The locks are closed. An attempt in flight is awaited, and what it acquires is released. */
-    void close() {
+    /** The locks are closing. An attempt in flight is awaited, and what it acquires is released. */
+    void dismiss() {
         on(now -> {
-            waiters.all().forEach(waiter -> unavailable(waiter, Unavailable.CLOSED, mayHaveAcquired(waiter)));
-            if (holder != null) {
+            waiters.all().stream().filter(Waiter::isRefused)
+                    .forEach(waiter -> unavailable(waiter, Unavailable.CLOSED, mayHaveAcquired(waiter)));
+            if (holder != null && table.closing().isClosed()) {
                 steps.then(holder::close);
             }
         });
     }
 
-    /** Adds the holder and the waiters. Only reads, and holds the monitor for no longer than an event does. */
-    void addTo(LocksInUse inUse) {
+    /** Shows the holder and the waiters. Only reads, and holds the monitor for no longer than an event does. */
+    void inspect(Consumer<HeldLease> holders, ObjIntConsumer<Waiter> waiting) {
         HeldLease lease;
         Waiter first;
         int callers;
@@ -262,11 +263,10 @@ final class LockEntry {
             callers = waiters.size();
         }
         if (lease != null && lease.lease().isHeld()) {
-            RedisLock lock = new LockHandle(lease);
-            inUse.held().add(new LocksInUse.Held(lock.key(), lease.heldFor(), lock.remaining(), lock.fencingToken()));
+            holders.accept(lease);
         }
         if (first != null) {
-            inUse.waiting().add(new LocksInUse.Waiting(first.key().name(), callers, first.waited()));
+            waiting.accept(first, callers);
         }
     }
 
@@ -285,13 +285,13 @@ final class LockEntry {
             decide(now);
             following = steps;
             steps = new Steps();
-            table.begin(); // before the entry may end, so that closing waits for what follows
+            table.closing().begin(); // before the entry may end, so that closing waits for what follows
             if (waiters.size() == 0 && attempt == null) {
                 endOrShrink();
             }
         }
         following.run();
-        table.end();
+        table.closing().end();
         return true;
     }
 
@@ -408,14 +408,14 @@ final class LockEntry {
      */
     private @Nullable Waiter recipient(Attempt successful) {
         Waiter asked = successful.waiter();
-        if (table.isClosed() || successful.isOver()) {
+        if (table.closing().isClosed() || successful.isOver()) {
             return null;
         }
         if (waiters.contains(asked)) {
             return asked;
         }
         Waiter first = waiters.first();
-        return first != null && first.wants(asked.options()) ? first : null;
+        return first != null && HeldLease.serves(asked.options(), first.options()) ? first : null;
     }
 
     private void grant(Waiter waiter, Attempt successful, Answer<AcquireReply> answer, long now) {

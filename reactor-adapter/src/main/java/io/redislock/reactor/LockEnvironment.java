@@ -1,7 +1,5 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.LeaseClock;
@@ -9,6 +7,7 @@ import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Deadlines;
+import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import reactor.core.CoreSubscriber;
 import reactor.core.publisher.Mono;
@@ -22,21 +21,7 @@ import reactor.core.scheduler.Scheduler;
  * @param fencingRetention how long the last fencing token of a key is kept, at least
  */
 record LockEnvironment(LockStore store, OwnerTokens tokens, LeaseClock clock, @Nullable Scheduler scheduler,
-        LockListener listener, Duration fencingRetention, LockTable table, Deadlines deadlines) {
-
-    /** A day: no server's clock should be further behind after a failover or a new set-up. */
-    static final Duration FENCING_RETENTION = Duration.ofHours(24);
-
-    LockEnvironment(LockStore store, OwnerTokens tokens, LeaseClock clock, @Nullable Scheduler scheduler,
-            LockListener listener) {
-        this(store, tokens, clock, scheduler, listener, FENCING_RETENTION);
-    }
-
-    LockEnvironment(LockStore store, OwnerTokens tokens, LeaseClock clock, @Nullable Scheduler scheduler,
-            LockListener listener, Duration fencingRetention) {
-        this(store, tokens, clock, scheduler, listener, fencingRetention, new LockTable(store, clock),
-                new Deadlines(clock::nanoTime));
-    }
+        LockListener listener, Duration fencingRetention, LeaseEvents events, Closing closing, Deadlines deadlines) {
 
     /**
      * Moves signals to the configured scheduler. Not for values that need an owner: see {@link MonoDiscardOnCancel}.

@@ -1,13 +1,12 @@
 package io.redislock.reactor;
 
+import io.redislock.LockLoss;
+import io.redislock.LockState;
+import io.redislock.internal.lease.Expiry;
 import java.lang.ref.Reference;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.OptionalLong;
-
-import io.redislock.LockLoss;
-import io.redislock.LockState;
-import io.redislock.internal.lease.Expiry;
 import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
@@ -21,8 +20,8 @@ final class LockHandle implements RedisLock {
     }
 
     /** Called when the subscriber owns the lock. */
-    void onDelivered(ContextView context) {
-        held.onDelivered(this, context);
+    void onDelivered() {
+        held.onDelivered();
     }
 
     /** Releases a lock whose subscriber was cancelled. */

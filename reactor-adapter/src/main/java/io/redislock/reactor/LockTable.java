@@ -1,29 +1,23 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
-import java.util.Map;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.Predicate;
-import java.util.stream.Stream;
-
 import io.redislock.internal.lease.LeaseClock;
 import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
-import io.redislock.reactor.internal.store.StoreFailure;
-import io.redislock.reactor.internal.work.WorkEnd;
-import reactor.core.publisher.Mono;
-import reactor.core.publisher.Sinks;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
+import java.util.function.ObjIntConsumer;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /**
  * The entries of all keys that this process wants or holds. It passes the events of a key on to its entry. Closing
- * waits until all entries have ended, and everything that they have begun.
+ * waits for each entry.
  */
-final class LockTable implements KeyWatcher {
+final class LockTable implements KeyWatcher, LeaseEvents {
 
     /** A moment that never comes. */
     static final long NEVER = Long.MAX_VALUE;
@@ -34,12 +28,10 @@ final class LockTable implements KeyWatcher {
     private final LeaseClock clock;
     private final long originNanos;
     private final Map<String, LockEntry> entries = new ConcurrentHashMap<>();
-    private final AtomicInteger underWay = new AtomicInteger();
-    private final Sinks.Empty<Void> drained = Sinks.empty();
-    private volatile boolean closed;
-    private volatile boolean over;
+    private final Closing closing;
 
-    LockTable(LockStore store, LeaseClock clock) {
+    LockTable(LockStore store, LeaseClock clock, Closing closing) {
+        this.closing = closing;
         this.store = store;
         this.clock = clock;
         this.originNanos = clock.nanoTime();
@@ -66,12 +58,10 @@ final class LockTable implements KeyWatcher {
 
     private LockEntry entry(String key) {
         LockEntry known = entries.get(key);
-        if (known != null) {
-            return known;
-        }
-        LockEntry made = new LockEntry(this, key);
-        LockEntry other = entries.putIfAbsent(key, made);
-        return other == null ? made : other;
+        return known != null ? known : entries.computeIfAbsent(key, absent -> {
+            closing.begin();
+            return new LockEntry(this, absent);
+        });
     }
 
     void leave(Waiter waiter) {
@@ -81,29 +71,30 @@ final class LockTable implements KeyWatcher {
         }
     }
 
-    /** Whether callers of this process wait for the lock of this lease. */
-    boolean isWaitedFor(HeldLease lease) {
+    @Override
+    public boolean isWaitedFor(HeldLease lease) {
         LockEntry entry = entries.get(lease.owned().key().onTheWire());
         return entry != null && entry.isWaitedFor();
     }
 
-    /** Hands a lock on to the next caller of this process, or has it released. */
-    void handOn(HolderRelease release, WorkEnd work) {
+    @Override
+    public void handOn(HolderRelease release) {
         LockEntry entry = entries.get(release.held().owned().key().onTheWire());
-        if (entry == null || !entry.workEnded(release, work)) {
+        if (entry == null || !entry.workEnded(release)) {
             release.releaseKey();
         }
     }
 
-    /** The release of a lease was just sent. An attempt that is sent now runs after it. */
-    void releaseSent(HeldLease lease) {
+    @Override
+    public void releaseSent(HeldLease lease) {
         LockEntry entry = entries.get(lease.owned().key().onTheWire());
         if (entry != null) {
             entry.releaseSent(lease);
         }
     }
 
-    void lost(HeldLease lease) {
+    @Override
+    public void lost(HeldLease lease) {
         LockEntry entry = entries.get(lease.owned().key().onTheWire());
         if (entry != null) {
             entry.lost(lease);
@@ -118,7 +109,8 @@ final class LockTable implements KeyWatcher {
         }
     }
 
-    void releaseAnswered(String keyOnTheWire) {
+    @Override
+    public void releaseAnswered(String keyOnTheWire) {
         LockEntry entry = entries.get(keyOnTheWire);
         if (entry != null) {
             entry.releaseAnswered();
@@ -128,13 +120,12 @@ final class LockTable implements KeyWatcher {
     /** The entry has ended. */
     void remove(String key, LockEntry entry) {
         entries.remove(key, entry);
-        checkDrained();
+        closing.end();
     }
 
-    LocksInUse inUse() {
-        LocksInUse inUse = new LocksInUse(new ArrayList<>(), new ArrayList<>());
-        entries.values().forEach(entry -> entry.addTo(inUse));
-        return new LocksInUse(List.copyOf(inUse.held()), List.copyOf(inUse.waiting()));
+    /** Shows each held lease, and the first waiter of each key with the number of its waiters. */
+    void inspect(Consumer<HeldLease> holders, ObjIntConsumer<Waiter> waiters) {
+        entries.values().forEach(entry -> entry.inspect(holders, waiters));
     }
 
     // ---- what happens on the server -------------------------------------------------------------------------------
@@ -168,51 +159,12 @@ final class LockTable implements KeyWatcher {
 
     // ---- closing --------------------------------------------------------------------------------------------------
 
-    /** Something begins that closing must wait for, until {@link #end}. */
-    void begin() {
-        underWay.incrementAndGet();
+    Closing closing() {
+        return closing;
     }
 
-    void end() {
-        underWay.decrementAndGet();
-        checkDrained();
-    }
-
-    /** Runs something when a command without an answer is over. Closing waits for it if the command may have run. */
-    void whenOver(StoreFailure failure, Runnable then) {
-        if (failure.outcomeUnknown()) {
-            begin();
-        }
-        failure.over().subscribe(null, null, () -> {
-            then.run();
-            if (failure.outcomeUnknown()) {
-                end();
-            }
-        });
-    }
-
-    /** Whether nothing new may begin. */
-    boolean isClosed() {
-        return closed;
-    }
-
-    /** Whether the time for closing is up as well. */
-    boolean isOver() {
-        return over;
-    }
-
-    /** Ends all entries. Completes when everything has ended, or when the time is up. */
-    Mono<Void> close(Duration atMost) {
-        closed = true;
-        entries.values().forEach(LockEntry::close);
-        checkDrained();
-        // Empty signals only, so nothing can be lost by the race.
-        return Mono.firstWithSignal(drained.asMono(), Mono.delay(atMost).then()).doOnTerminate(() -> over = true);
-    }
-
-    private void checkDrained() {
-        if (closed && underWay.get() == 0 && entries.isEmpty()) {
-            drained.tryEmitEmpty();
-        }
+    /** Ends the waits and leases that closing no longer allows. */
+    void dismiss() {
+        entries.values().forEach(LockEntry::dismiss);
     }
 }

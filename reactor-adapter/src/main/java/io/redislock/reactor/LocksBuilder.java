@@ -1,15 +1,5 @@
 package io.redislock.reactor;
 
-import java.security.SecureRandom;
-import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Collection;
-import java.util.List;
-import java.util.Objects;
-import java.util.Set;
-import java.util.function.Consumer;
-import java.util.function.Function;
-
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisConnectionException;
 import io.lettuce.core.RedisURI;
@@ -28,6 +18,15 @@ import io.redislock.reactor.internal.lettuce.LettuceLockStore;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.QuorumLockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import java.util.function.Consumer;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
@@ -48,8 +47,9 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
     private String keyPrefix = "";
     private LockOptions defaults = LockOptions.defaults();
     private final List<LockListener> listeners = new ArrayList<>();
-    private Duration closeTimeout = Duration.ofSeconds(5);
-    private Duration fencingRetention = LockEnvironment.FENCING_RETENTION;
+    private Duration drainTimeout = Duration.ZERO;
+    private Duration closeTimeout = LocksSettings.CLOSE_TIMEOUT;
+    private Duration fencingRetention = LocksSettings.FENCING_RETENTION;
     private @Nullable Scheduler scheduler;
 
     LocksBuilder(RedisClient client) {
@@ -74,7 +74,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
         }
     }
 
-    private LocksBuilder(Function<LocksBuilder, OwnConnections> access) {
+    LocksBuilder(Function<LocksBuilder, OwnConnections> access) {
         this(access, List.of());
     }
 
@@ -124,13 +124,22 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
 
     @Override
     public ReactiveRedisLocks.Builder closeTimeout(Duration closeTimeout) {
-        Objects.requireNonNull(closeTimeout, "closeTimeout");
-        if (closeTimeout.isNegative()) {
-            throw new IllegalArgumentException("closeTimeout must not be negative: " + closeTimeout);
-        }
-        Expiry.requireCountable("closeTimeout", closeTimeout);
-        this.closeTimeout = closeTimeout;
+        this.closeTimeout = zeroOrMore("closeTimeout", closeTimeout);
         return this;
+    }
+
+    @Override
+    public ReactiveRedisLocks.Builder drainTimeout(Duration drainTimeout) {
+        this.drainTimeout = zeroOrMore("drainTimeout", drainTimeout);
+        return this;
+    }
+
+    private static Duration zeroOrMore(String name, Duration timeout) {
+        if (Objects.requireNonNull(timeout, name).isNegative()) {
+            throw new IllegalArgumentException(name + " must not be negative: " + timeout);
+        }
+        Expiry.requireCountable(name, timeout);
+        return timeout;
     }
 
     @Override
@@ -159,6 +168,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
         settings.keyPrefix = keyPrefix;
         settings.defaults = defaults;
         settings.listeners.addAll(listeners);
+        settings.drainTimeout = drainTimeout;
         settings.closeTimeout = closeTimeout;
         settings.fencingRetention = fencingRetention;
         settings.scheduler = scheduler;
@@ -224,8 +234,12 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
     }
 
     private ReactiveRedisLocks locks(LockStore store, OwnerTokens tokens, OwnConnections own) {
-        LockEnvironment environment = new LockEnvironment(store, tokens, LeaseClock.system(),
-                scheduler == null ? own.signalScheduler() : scheduler, new SafeListener(listeners), fencingRetention);
-        return new DefaultReactiveRedisLocks(environment, keyPrefix, defaults, closeTimeout);
+        return new DefaultReactiveRedisLocks(store, tokens, LeaseClock.system(),
+                scheduler == null ? own.signalScheduler() : scheduler, settings());
+    }
+
+    LocksSettings settings() {
+        return new LocksSettings(keyPrefix, defaults, listeners, scheduler, fencingRetention, drainTimeout,
+                closeTimeout);
     }
 }

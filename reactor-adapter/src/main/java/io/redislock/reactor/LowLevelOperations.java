@@ -1,7 +1,5 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.LockKey;
@@ -9,6 +7,8 @@ import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.TakeReply;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.work.WorkScope;
+import java.time.Duration;
 import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
@@ -16,10 +16,12 @@ import reactor.util.context.ContextView;
 final class LowLevelOperations {
 
     private final LockEnvironment environment;
+    private final LockTable table;
     private final LockOptions defaults;
     private final Duration timeout;
 
-    LowLevelOperations(LockEnvironment environment, LockOptions defaults) {
+    LowLevelOperations(LockEnvironment environment, LockTable table, LockOptions defaults) {
+        this.table = table;
         this.environment = environment;
         this.defaults = defaults;
         this.timeout = defaults.commandTimeout();
@@ -47,16 +49,21 @@ final class LowLevelOperations {
 
         @Override
         public Mono<Boolean> run() {
-            return Mono.deferContextual(context -> ifOpen(key, environment.store().take(key, value, expiry, timeout))
+            return Mono.deferContextual(context -> sent(context)
                     .map(answer -> taken(key, answer))
                     .onErrorMap(StoreFailure.class, failure -> {
                         failure.lateReply()
                                 .filter(TakeReply.TAKEN::equals)
                                 .contextWrite(context)
                                 .subscribe(late -> releaseTaken(key, value, expiry, context));
-                        environment.table().whenOver(failure, () -> { }); // so that closing waits for the late reply
+                        environment.closing().whenOver(failure, () -> { }); // so that closing waits for the late reply
                         return Unavailable.unavailable(key, failure);
                     }));
+        }
+
+        private Mono<Answer<TakeReply>> sent(ContextView context) {
+            return environment.closing().refusesLock(WorkScope.encloses(context)) ? Mono.error(Unavailable.closed(key))
+                    : ifOpen(key, environment.store().take(key, value, expiry, timeout));
         }
 
         @Override
@@ -125,7 +132,7 @@ final class LowLevelOperations {
                     .map(answer -> answer.reply() == OwnedReply.DONE)
                     .doOnNext(done -> {
                         if (done) {
-                            environment.table().expirySet(key, value, ifDone);
+                            table.expirySet(key, value, ifDone);
                         }
                         changedHere(key, done);
                     });
@@ -141,13 +148,13 @@ final class LowLevelOperations {
     /** The server does not report what this process writes itself. */
     private void changedHere(LockKey key, boolean done) {
         if (done) {
-            environment.table().changed(key.onTheWire());
+            table.changed(key.onTheWire());
         }
     }
 
     private <T> Mono<T> ifOpen(LockKey key, Mono<T> command) {
         return Mono.defer(() -> {
-            if (environment.table().isClosed()) {
+            if (environment.closing().isClosed()) {
                 return Mono.error(Unavailable.closed(key));
             }
             StoreFailure unreachable = environment.store().unreachable(key);

@@ -1,15 +1,16 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-import java.util.Collection;
-import java.util.Objects;
-import java.util.function.Function;
-
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
+import io.redislock.reactor.internal.work.GuardedWork;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.List;
+import java.util.Objects;
+import java.util.function.Function;
 import org.reactivestreams.Publisher;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
@@ -38,8 +39,8 @@ import reactor.core.scheduler.Scheduler;
  * {@link reactor.core.scheduler.Schedulers#parallel()}. Blocking or CPU-heavy work there stops every other lock: use
  * {@link Builder#scheduler(Scheduler)}, or {@code publishOn} inside the work.
  *
- * <p><b>Versions.</b> Applications should not implement this interface, or its {@link Builder}, because methods may be
- * added. Unit tests can use {@code InMemoryLocks}, from {@code reactive-redis-lock-test}.
+ * <p><b>Versions.</b> Methods that are added to this interface or its {@link Builder} have default bodies. Unit tests
+ * can use {@code InMemoryLocks}, from {@code reactive-redis-lock-test}.
  */
 public interface ReactiveRedisLocks {
 
@@ -203,7 +204,9 @@ public interface ReactiveRedisLocks {
      * {@return the options of calls without options of their own: those of {@link Builder#defaults(LockOptions)}} To
      * change only some of them for a call, begin with these: {@code locks.defaults().noWait()}.
      */
-    LockOptions defaults();
+    default LockOptions defaults() {
+        return LockOptions.defaults();
+    }
 
     /**
      * As {@link #acquire(String, LockOptions)} with the {@link #defaults()}.
@@ -247,6 +250,17 @@ public interface ReactiveRedisLocks {
      * @return the lock; empty when it stayed busy
      */
     Mono<RedisLock> acquire(String key, LockOptions options);
+
+    /**
+     * As {@link #acquire(String, Duration, long, Duration)} with three retries, starting at 200 ms.
+     *
+     * @param key the key of the lock
+     * @param expiry 3 ms or more
+     * @return the lock; empty when it stayed busy
+     */
+    default Mono<RedisLock> acquire(String key, Duration expiry) {
+        return acquire(key, expiry, 3, Duration.ofMillis(200));
+    }
 
     /**
      * As {@link #acquire(String, LockOptions)} with these three in place of the {@link #defaults()}.
@@ -321,11 +335,13 @@ public interface ReactiveRedisLocks {
      * </ul>
      * A release without an answer does not change the result.
      *
-     * <p>Cancelling cancels the acquisition or the work, whichever is running, and releases; so
-     * {@code withLock(..).timeout(..)} is fine.
+     * <p>Cancelling, by {@code timeout} for instance, ends the wait, or cancels the work and releases. Reactor does
+     * not signal when cancelled work has stopped. So the next holder can overlap with the cancel clean-up of an inner
+     * {@code usingWhen} or {@code TransactionalOperator}, with a request that was already sent, and with a task on
+     * another thread. Use {@link LockOptions#finishOnCancel()} for such work, and
+     * {@link #withLockCallable(String, LockOptions, LockCallable)} for work that blocks.
      *
-     * <p>The next caller may have the lock as soon as the work has ended. A clean-up on another thread that must finish
-     * before that belongs into a {@code usingWhen} inside the work.
+     * <p>A {@code doFinally} in the work may run after the release.
      *
      * @param <T> the type of what the work emits
      * @param key the key of the lock
@@ -335,10 +351,7 @@ public interface ReactiveRedisLocks {
      */
     default <T> Mono<T> withLock(String key, LockOptions options,
             Function<? super RedisLock, ? extends Mono<? extends T>> work) {
-        Mono<RedisLock> acquired = acquireOrFail(key, Objects.requireNonNull(options, "options").aroundWork());
-        Objects.requireNonNull(work, "work");
-        return Mono.usingWhen(acquired, lock -> GuardedWork.one(lock, work), RedisLock::release,
-                (lock, error) -> lock.release(), RedisLock::release);
+        return GuardedWork.one(aroundWork(key, options), options, work);
     }
 
     /**
@@ -355,6 +368,7 @@ public interface ReactiveRedisLocks {
 
     /**
      * As {@link #withLock(String, LockOptions, Function)} for work of many values, which are emitted as they come.
+     * Operators applied to the result are not part of the work, and may run after the release.
      *
      * @param <T> the type of what the work emits
      * @param key the key of the lock
@@ -364,22 +378,60 @@ public interface ReactiveRedisLocks {
      */
     default <T> Flux<T> withLockMany(String key, LockOptions options,
             Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
-        Mono<RedisLock> acquired = acquireOrFail(key, Objects.requireNonNull(options, "options").aroundWork());
-        Objects.requireNonNull(work, "work");
-        return Flux.usingWhen(acquired, lock -> GuardedWork.many(lock, work), RedisLock::release,
-                (lock, error) -> lock.release(), RedisLock::release);
+        return GuardedWork.many(aroundWork(key, options), options, work);
+    }
+
+    /**
+     * As {@link #withLockCallable(String, LockOptions, LockCallable)} with the {@link #defaults()}.
+     *
+     * @param <T> the type of what the work returns
+     * @param key the key of the lock
+     * @param work called once the lock is held; may block and throw
+     * @return what the work returns
+     */
+    default <T> Mono<T> withLockCallable(String key, LockCallable<? extends T> work) {
+        return withLockCallable(key, defaults(), work);
+    }
+
+    /**
+     * Runs blocking work while holding the lock, and releases only after the work has returned. The work runs on the
+     * {@link Builder#scheduler configured scheduler}, or on {@code Schedulers.boundedElastic()} if there is none or its
+     * threads must not block.
+     *
+     * <p>Emits what the work returns, after the release. Empty for {@code null}. Fails as
+     * {@link #withLock(String, LockOptions, Function)} does. A lost lock interrupts the work and fails the call at
+     * once, even if the work goes on.
+     *
+     * <p>Cancelling ends the wait, or interrupts the work unless {@link LockOptions#finishOnCancel()} is set. Either
+     * way the lease is renewed until the work returns, up to the maximum hold.
+     *
+     * @param <T> the type of what the work returns
+     * @param key the key of the lock
+     * @param options how to acquire and hold the lock
+     * @param work called once the lock is held; may block and throw
+     * @return what the work returns
+     */
+    default <T> Mono<T> withLockCallable(String key, LockOptions options, LockCallable<? extends T> work) {
+        return GuardedWork.blocking(aroundWork(key, options), options, work);
+    }
+
+    private Mono<RedisLock> aroundWork(String key, LockOptions options) {
+        return acquireOrFail(key, Objects.requireNonNull(options, "options").aroundWork());
     }
 
     /** {@return the locks that are held, and those that are waited for, through this instance} Costs no round trip. */
-    LocksInUse inUse();
+    default LocksInUse inUse() {
+        return new LocksInUse(List.of(), List.of());
+    }
 
     /**
      * Ends everything and closes the connection; completes when that is done. Idempotent; the client stays open.
      *
      * <p>Callers that wait for a lock, and all later calls, fail with {@link io.redislock.LockUnavailableException}.
-     * Held locks are lost as {@link io.redislock.LockLoss#CLOSED}, the work under them is cancelled, and they are
-     * released. This takes at most {@link Builder#closeTimeout(Duration)}. Locks that could not be released by then are
-     * reported to the listener, and expire by themselves. Cancelling does not stop it.
+     * Running work has {@link Builder#drainTimeout(Duration)} to finish. Then held locks are lost as
+     * {@link io.redislock.LockLoss#CLOSED}, the work under them is cancelled, and each is released when its work has
+     * ended. That takes at most {@link Builder#closeTimeout(Duration)}; locks that are not released by then expire.
+     * Cancelling does not stop it.
      *
      * @return completes when everything has ended
      */
@@ -403,7 +455,12 @@ public interface ReactiveRedisLocks {
          * @param uris the primary and its replicas, in any order
          * @return this builder
          */
-        Builder uris(RedisURI... uris);
+        default Builder uris(RedisURI... uris) {
+            if (uris.length != 1) {
+                throw new UnsupportedOperationException(getClass().getName() + " takes exactly one address");
+            }
+            return uri(uris[0]);
+        }
 
         /**
          * Put before every key on the server; none by default.
@@ -457,6 +514,18 @@ public interface ReactiveRedisLocks {
          * @return this builder
          */
         Builder closeTimeout(Duration closeTimeout);
+
+        /**
+         * How long {@link #close()} lets holders finish before it cancels their work; default zero. Meanwhile leases
+         * are renewed, and locks are granted only to calls from inside running work, which are recognized by their
+         * Reactor context or by the thread of {@code withLockCallable}.
+         *
+         * @param drainTimeout zero or more
+         * @return this builder
+         */
+        default Builder drainTimeout(Duration drainTimeout) {
+            throw new UnsupportedOperationException(getClass().getName() + " has no drainTimeout");
+        }
 
         /**
          * Connects now and blocks for it. Throws as {@link ReactiveRedisLocks#create} does.

@@ -1,12 +1,15 @@
 package io.redislock.reactor;
 
+import io.redislock.LockLoss;
+import io.redislock.LockState;
+import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.OptionalLong;
-
-import io.redislock.LockLoss;
-import io.redislock.LockState;
+import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
+import reactor.util.context.ContextView;
 
 /**
  * A lock that was acquired: a lease on a key, held until it is released or runs out.
@@ -14,9 +17,29 @@ import reactor.core.publisher.Mono;
  * <p>The handle may be used on any thread: the owner is the {@link #value()}, not a thread. All methods are safe for
  * concurrent use.
  *
- * <p>Applications should not implement this interface, because methods may be added.
+ * <p>Methods that are added to this interface have default bodies.
  */
 public interface RedisLock {
+
+    /**
+     * Emits the lock that the subscriber's work runs under, the innermost of several. For code that is not handed the
+     * lock, such as a {@code @Locked} method. Empty outside such work and once it has ended. Never fails, and
+     * cancelling has no effect on the lock.
+     *
+     * @return the current lock; empty when there is none
+     */
+    static Mono<RedisLock> current() {
+        return Mono.deferContextual(context -> Mono.justOrEmpty(current(context)));
+    }
+
+    /**
+     * {@return what {@link #current()} emits to a subscriber with this context}
+     *
+     * @param context a Reactor context
+     */
+    static Optional<RedisLock> current(ContextView context) {
+        return Optional.ofNullable(WorkScope.current(context)).map(WorkScope::lock);
+    }
 
     /** {@return the key as the caller gave it, without a configured prefix} */
     String key();
@@ -108,5 +131,9 @@ public interface RedisLock {
      * {@return why the lock was lost; empty if it was not} When only the release found out that the key was gone or
      * another owner's before its time, this has the reason once {@link #release()} has emitted.
      */
-    Optional<LockLoss> loss();
+    default Optional<LockLoss> loss() {
+        AtomicReference<@Nullable LockLoss> replayed = new AtomicReference<>();
+        lost().subscribe(replayed::set).dispose();
+        return Optional.ofNullable(replayed.get());
+    }
 }

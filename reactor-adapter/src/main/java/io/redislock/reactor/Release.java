@@ -1,17 +1,16 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
-import java.util.function.Consumer;
-
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.StoreFailure;
+import java.time.Duration;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
@@ -106,7 +105,7 @@ final class Release implements CoreSubscriber<Answer<OwnedReply>> {
         this.awaited = awaited;
         this.onOutcome = onOutcome;
         this.startNanos = environment.clock().nanoTime();
-        environment.table().begin();
+        environment.closing().begin();
     }
 
     /**
@@ -166,7 +165,7 @@ final class Release implements CoreSubscriber<Answer<OwnedReply>> {
         if (!ENDED.compareAndSet(this, 0, 1)) {
             return; // another copy was answered before
         }
-        environment.table().releaseAnswered(owned.key().onTheWire());
+        environment.events().releaseAnswered(owned.key().onTheWire());
         if (owned.copyMayFollow()) {
             onceMore();
         }
@@ -196,7 +195,7 @@ final class Release implements CoreSubscriber<Answer<OwnedReply>> {
     }
 
     private boolean isOver() {
-        return environment.table().isOver() || elapsed().compareTo(keyLife) >= 0;
+        return environment.closing().isOver() || elapsed().compareTo(keyLife) >= 0;
     }
 
     /** The first try ends no later than its timeout, so no timer is needed before it has failed. */
@@ -222,13 +221,13 @@ final class Release implements CoreSubscriber<Answer<OwnedReply>> {
         if (!ENDED.compareAndSet(this, 0, 1)) {
             return;
         }
-        environment.table().changed(owned.key().onTheWire());
+        environment.events().changed(owned.key().onTheWire());
         end(Outcome.UNANSWERED);
     }
 
     private void end(Outcome outcome) {
         report(outcome);
-        environment.table().end();
+        environment.closing().end();
     }
 
     private void report(Outcome outcome) {

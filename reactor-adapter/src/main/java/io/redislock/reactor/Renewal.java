@@ -1,14 +1,13 @@
 package io.redislock.reactor;
 
-import java.lang.ref.WeakReference;
-import java.time.Duration;
-
 import io.redislock.internal.lease.RenewalSchedule;
 import io.redislock.reactor.internal.time.Deadline;
+import java.lang.ref.WeakReference;
+import java.time.Duration;
 import reactor.util.context.ContextView;
 
 /**
- * Renews a lease from the delivery of its handle until it ends. Each renewal is planned when the last one was answered,
+ * Renews a lease from its acquisition until it ends. Each renewal is planned when the last one was answered,
  * never at a fixed rate.
  *
  * <p>The handle is referred to weakly. Otherwise a lock whose handle was dropped without a release would be renewed
@@ -17,12 +16,12 @@ import reactor.util.context.ContextView;
 final class Renewal extends Deadline {
 
     private final HeldLease held;
-    private final WeakReference<LockHandle> handle;
+    private final WeakReference<Object> handle;
     private final RenewalSchedule schedule;
     private final ContextView context;
     private volatile boolean stopped;
 
-    Renewal(HeldLease held, LockHandle handle, ContextView context) {
+    Renewal(HeldLease held, Object handle, ContextView context) {
         this.held = held;
         this.handle = new WeakReference<>(handle);
         this.schedule = new RenewalSchedule(held.options().expiry());

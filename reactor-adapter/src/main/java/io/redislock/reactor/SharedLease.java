@@ -1,10 +1,9 @@
 package io.redislock.reactor;
 
+import io.redislock.reactor.Release.Outcome;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-
-import io.redislock.reactor.Release.Outcome;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -101,7 +100,7 @@ final class SharedLease {
             }
         }
         if (outcome != Outcome.DELETED && !last) {
-            environment.table().changed(owned.key().onTheWire()); // the present holder may have lost it as well
+            environment.events().changed(owned.key().onTheWire()); // the present holder may have lost it as well
         }
         if (!last || outcome == Outcome.DELETED || outcome == Outcome.UNANSWERED) {
             answered(outcome); // else the last release may have deleted the key before, and its outcome counts

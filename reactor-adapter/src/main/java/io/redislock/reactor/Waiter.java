@@ -1,14 +1,14 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-import java.util.Objects;
-
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.work.WorkScope;
+import java.time.Duration;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import reactor.core.CoreSubscriber;
 import reactor.core.publisher.Mono;
@@ -16,26 +16,27 @@ import reactor.core.publisher.Operators;
 import reactor.util.Logger;
 import reactor.util.Loggers;
 import reactor.util.context.Context;
-import reactor.util.context.ContextView;
 
 /**
  * One caller that wants a lock: what it wants, how long it waits, and its subscriber. It is passive: the
  * {@link LockEntry} of its key guards its state and decides its outcome.
  */
-final class Waiter extends Mono<RedisLock> implements MonoDiscardOnCancel.Source<RedisLock> {
+final class Waiter extends Mono<HeldLease> {
 
     private static final Logger LOG = Loggers.getLogger(RedisLock.class);
 
     private static final Duration ENDLESS = Duration.ofSeconds(Long.MAX_VALUE);
 
     private final LockEnvironment environment;
+    private final LockTable table;
     private final LockKey key;
     private final LockOptions options;
     private final boolean emptyWhenBusy;
     private final long startNanos;
     private final long endNanos;
-    private @Nullable CoreSubscriber<? super RedisLock> actual;
+    private @Nullable CoreSubscriber<? super HeldLease> actual;
     private volatile boolean cancelled;
+    private boolean nested;
 
     /** These five belong to the {@link WaitQueue}. */
     @Nullable Waiter previous;
@@ -51,47 +52,38 @@ final class Waiter extends Mono<RedisLock> implements MonoDiscardOnCancel.Source
     /**
      * @param emptyWhenBusy whether to complete empty, instead of failing, when the lock was busy to the end
      */
-    Waiter(LockEnvironment environment, LockKey key, LockOptions options, boolean emptyWhenBusy) {
+    Waiter(LockEnvironment environment, LockTable table, LockKey key, LockOptions options, boolean emptyWhenBusy) {
         this.environment = environment;
+        this.table = table;
         this.key = key;
         this.options = options;
         this.emptyWhenBusy = emptyWhenBusy;
-        this.startNanos = environment.table().now();
+        this.startNanos = table.now();
         this.endNanos = LockTable.after(startNanos, options.waitAtMost().orElse(ENDLESS));
-    }
-
-    @Override
-    public Mono<RedisLock> run() {
-        return this;
     }
 
     /** Called once, by the {@link MonoDiscardOnCancel}, which never cancels the subscription. */
     @Override
-    public void subscribe(CoreSubscriber<? super RedisLock> subscriber) {
+    public void subscribe(CoreSubscriber<? super HeldLease> subscriber) {
         actual = subscriber;
+        nested = WorkScope.encloses(subscriber.currentContext());
         subscriber.onSubscribe(Operators.emptySubscription());
         StoreFailure unreachable = environment.store().unreachable(key);
         if (unreachable == null) {
-            environment.table().join(this);
+            table.join(this);
         } else {
             unavailable(Unavailable.unavailable(key, unreachable));
         }
     }
 
-    @Override
-    public void cancelled() {
+    void cancelled() {
         cancelled = true;
-        environment.table().leave(this);
+        table.leave(this);
     }
 
-    @Override
-    public void delivered(RedisLock lock, ContextView context) {
-        ((LockHandle) lock).onDelivered(context);
-    }
-
-    @Override
-    public void abandon(RedisLock lock, ContextView context) {
-        ((LockHandle) lock).abandon(context);
+    /** Whether closing has come too far for this caller to get a lock. */
+    boolean isRefused() {
+        return environment.closing().refusesLock(nested);
     }
 
     boolean isCancelled() {
@@ -114,7 +106,7 @@ final class Waiter extends Mono<RedisLock> implements MonoDiscardOnCancel.Source
         return subscriber().currentContext();
     }
 
-    private CoreSubscriber<? super RedisLock> subscriber() {
+    private CoreSubscriber<? super HeldLease> subscriber() {
         return Objects.requireNonNull(actual, "subscribed to");
     }
 
@@ -152,13 +144,6 @@ final class Waiter extends Mono<RedisLock> implements MonoDiscardOnCancel.Source
         return Math.max(silentSinceNanos, startNanos) + options.commandTimeout().toNanos();
     }
 
-    /** Whether a lock that was acquired with these options has what this one wants. */
-    boolean wants(LockOptions acquired) {
-        return options.expiry().equals(acquired.expiry()) && options.isFenced() == acquired.isFenced()
-                && options.maxHold().equals(acquired.maxHold())
-                && options.holdAtLeast().equals(acquired.holdAtLeast());
-    }
-
     // ---- signals, outside the guard of the entry ------------------------------------------------------------------
 
     /** Returns what to report for a busy attempt. Called under the guard of the entry, unlike the methods below. */
@@ -177,14 +162,14 @@ final class Waiter extends Mono<RedisLock> implements MonoDiscardOnCancel.Source
     void granted(HeldLease lease) {
         environment.listener().acquired(options.name(), key.name(), waited(), attempts);
         try {
-            lease.begin(); // after the event, because the lease may be reported as lost from here on
+            lease.begin(context()); // after the event, because the lease may be reported as lost from here on
         } catch (RuntimeException unexpected) { // the schedulers were shut down, for instance
             lease.releaseNow(context());
             unavailable(unexpected);
             return;
         }
         waitEnded();
-        subscriber().onNext(new LockHandle(lease));
+        subscriber().onNext(lease);
         subscriber().onComplete();
         if (lease.heldFor().toNanos() > options.expiry().toNanos() / 3) {
             LOG.warn("The work under the lock {} has blocked a thread that renews locks for {} ms: "
@@ -228,6 +213,6 @@ final class Waiter extends Mono<RedisLock> implements MonoDiscardOnCancel.Source
     }
 
     Duration waited() {
-        return Duration.ofNanos(environment.table().now() - startNanos);
+        return Duration.ofNanos(table.now() - startNanos);
     }
 }

@@ -2,6 +2,7 @@ package io.redislock.reactor
 
 import io.redislock.LockLoss
 import io.redislock.LockLostException
+import io.redislock.reactor.internal.work.GuardedWork
 import io.redislock.reactor.internal.work.WorkContext
 import io.redislock.reactor.internal.work.WorkEnd
 import kotlin.coroutines.ContinuationInterceptor
@@ -42,8 +43,9 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(block: suspend CoroutineScop
             } else {
                 whileHeld(lock, block)
             }
-        val end = WorkEnd(currentCoroutineContext().hasTurns())
-        withContext(NonCancellable) { GuardedWork.release<Any>(lock, end).awaitValue() }
+        val end = if (currentCoroutineContext().hasTurns()) WorkEnd.ON_ALL_THREADS else WorkEnd.ON_THIS_THREAD
+        withContext(NonCancellable) { end.followedBy(lock.release()).awaitValue() }
+        GuardedWork.lossOf(lock)?.let { throw it }
         return result
     } catch (failure: Throwable) {
         try {

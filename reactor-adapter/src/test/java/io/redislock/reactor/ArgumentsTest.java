@@ -1,16 +1,8 @@
 package io.redislock.reactor;
 
-import java.lang.reflect.Proxy;
-import java.security.SecureRandom;
-import java.time.Duration;
-import java.util.ArrayList;
-import java.util.Collections;
-import java.util.List;
-import java.util.Map;
-import java.util.TreeMap;
-import java.util.concurrent.atomic.AtomicInteger;
-import java.util.function.Function;
-import java.util.stream.Stream;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
@@ -22,6 +14,18 @@ import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.time.Deadlines;
+import java.lang.reflect.Proxy;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -29,10 +33,6 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.reactivestreams.Publisher;
 import reactor.core.publisher.Mono;
-
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.assertj.core.api.Assertions.catchThrowable;
 
 /** Bad arguments are refused by the call itself, with an exception that names the argument and the value. */
 class ArgumentsTest {
@@ -240,19 +240,18 @@ class ArgumentsTest {
         return ReactiveRedisLocks.builder(CLIENT);
     }
 
-    private static LockEnvironment environment() {
-        return new LockEnvironment(UNUSED, new OwnerTokens(new SecureRandom()), LeaseClock.system(), null,
-                new SafeListener(List.of()));
-    }
-
     private static ReactiveRedisLocks locks(String prefix) {
-        return new DefaultReactiveRedisLocks(environment(), prefix, OPTIONS, FINE);
+        return StoreLocks.on(UNUSED, LeaseClock.system(), builder -> builder.keyPrefix(prefix).defaults(OPTIONS));
     }
 
     private static RedisLock lock() {
-        LockEnvironment environment = environment();
+        LeaseClock clock = LeaseClock.system();
+        Closing closing = new Closing();
+        LockEnvironment environment = new LockEnvironment(UNUSED, new OwnerTokens(new SecureRandom()), clock, null,
+                new SafeListener(List.of()), FINE, new LockTable(UNUSED, clock, closing), closing,
+                new Deadlines(clock::nanoTime));
         OwnedKey owned = new OwnedKey(LockKey.of("", "key"), "value", OPTIONS, false);
         return new LockHandle(new HeldLease(environment, owned,
-                Validity.ofCommandSentNow(environment.clock(), FINE), AcquireReply.NO_FENCING_TOKEN));
+                Validity.ofCommandSentNow(clock, FINE), AcquireReply.NO_FENCING_TOKEN));
     }
 }

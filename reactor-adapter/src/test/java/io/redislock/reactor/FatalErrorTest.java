@@ -1,21 +1,20 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
-import java.util.concurrent.atomic.AtomicInteger;
-import java.util.concurrent.atomic.AtomicReference;
+import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.LeaseClock;
 import io.redislock.test.internal.InMemoryLockStore;
 import io.redislock.testsupport.Await;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 import reactor.test.scheduler.VirtualTimeScheduler;
-
-import static org.assertj.core.api.Assertions.assertThat;
 
 /**
  * Reactor throws what the JVM calls fatal, a missing class for instance, right through every operator. What one
@@ -36,7 +35,7 @@ class FatalErrorTest {
     void errorOfOneExtensionsListenerDoesNotStopTheNextExtension() {
         InMemoryLockStore store = new InMemoryLockStore(LeaseClock.system());
         ReactiveRedisLocks locks =
-                new DefaultReactiveRedisLocks(store, LeaseClock.system(), LockOptions.defaults());
+                StoreLocks.on(store, LeaseClock.system(), LockOptions.defaults());
         VirtualTimeScheduler.reset();
         RedisLock lock = locks.acquire("key").block(Await.PATIENCE);
         store.latency(Duration.ofMillis(10));

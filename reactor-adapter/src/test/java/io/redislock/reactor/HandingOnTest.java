@@ -1,5 +1,16 @@
 package io.redislock.reactor;
 
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.catchThrowable;
+
+import io.redislock.LockLoss;
+import io.redislock.LockLostException;
+import io.redislock.LockOptions;
+import io.redislock.LockUnavailableException;
+import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.test.internal.InMemoryLockStore;
+import io.redislock.test.internal.InMemoryLockStore.Fault;
+import io.redislock.test.internal.ReactorClock;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
@@ -10,26 +21,13 @@ import java.util.Queue;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
-
-import io.redislock.LockLoss;
-import io.redislock.LockLostException;
-import io.redislock.LockOptions;
-import io.redislock.LockUnavailableException;
-import io.redislock.reactor.internal.store.LockStore;
-import io.redislock.test.internal.InMemoryLockStore;
-import io.redislock.test.internal.InMemoryLockStore.Fault;
-import io.redislock.test.internal.ReactorClock;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
-import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
-
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.catchThrowable;
 
 /** The work under a lock has ended, and another caller of the process waits: it has the same lease, for no command. */
 class HandingOnTest {
@@ -44,7 +42,7 @@ class HandingOnTest {
     private final Queue<Runnable> tasks = new ArrayDeque<>();
     private final EventLog events = new EventLog();
     private final ReactiveRedisLocks locks =
-            new DefaultReactiveRedisLocks(withAnEventLoop(), new ReactorClock(), OPTIONS, events);
+            StoreLocks.on(withAnEventLoop(), new ReactorClock(), OPTIONS, events);
     private final Call first = new Call(OPTIONS);
     private final Call second = new Call(OPTIONS);
 

@@ -1,24 +1,23 @@
 package io.redislock.reactor;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.redislock.LockLoss;
+import io.redislock.LockLostException;
+import io.redislock.LockOptions;
+import io.redislock.LockState;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
-
-import io.redislock.LockLoss;
-import io.redislock.LockLostException;
-import io.redislock.LockOptions;
-import io.redislock.LockState;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
-
-import static org.assertj.core.api.Assertions.assertThat;
 
 /** A lease that nobody extends ends at its local deadline, in virtual time on a store in memory. */
 class LeaseEndTest {
@@ -165,7 +164,8 @@ class LeaseEndTest {
     @Test
     void workIsNotCalledUnderALeaseThatIsOver() {
         Scheduler busy = Schedulers.fromExecutor(task -> Schedulers.parallel().schedule(task, 20, TimeUnit.SECONDS));
-        virtual.locksOn(busy).withLock("key", TEN_SECONDS, lock -> Mono.fromRunnable(() -> signals.add("called")))
+        virtual.locksOn(busy)
+                .withLock("key", TEN_SECONDS.noRenewal(), lock -> Mono.fromRunnable(() -> signals.add("called")))
                 .subscribe(signals::add, signals::add);
 
         virtual.pass(Duration.ofMinutes(5));

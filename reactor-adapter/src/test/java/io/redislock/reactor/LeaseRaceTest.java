@@ -1,8 +1,6 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.TimeUnit;
+import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
@@ -11,10 +9,11 @@ import io.redislock.internal.lease.LeaseClock;
 import io.redislock.test.internal.InMemoryLockStore;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.Rounds;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
 import reactor.test.util.RaceTestUtils;
-
-import static org.assertj.core.api.Assertions.assertThat;
 
 /** Release, extension and loss at the same moment, on real threads and a store in memory: everybody gets an answer. */
 class LeaseRaceTest {
@@ -26,7 +25,7 @@ class LeaseRaceTest {
 
     private final EventLog events = new EventLog();
     private final InMemoryLockStore store = new InMemoryLockStore(LeaseClock.system());
-    private final ReactiveRedisLocks locks = new DefaultReactiveRedisLocks(store, LeaseClock.system(), RENEWED, events);
+    private final ReactiveRedisLocks locks = StoreLocks.on(store, LeaseClock.system(), RENEWED, events);
 
     @Test
     void extensionAndReleaseBothEnd() throws Exception {

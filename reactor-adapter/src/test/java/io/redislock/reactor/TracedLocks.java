@@ -1,12 +1,11 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-import java.util.function.Function;
-
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.LeaseClock;
 import io.redislock.test.internal.InMemoryLockStore;
 import io.redislock.testsupport.Await;
+import java.time.Duration;
+import java.util.function.Function;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
@@ -23,7 +22,7 @@ final class TracedLocks {
 
     final SeenTrace seen = new SeenTrace();
     final InMemoryLockStore store = new InMemoryLockStore(LeaseClock.system());
-    final ReactiveRedisLocks locks = new DefaultReactiveRedisLocks(new SeeingStore(store, seen), LeaseClock.system(),
+    final ReactiveRedisLocks locks = StoreLocks.on(new SeeingStore(store, seen), LeaseClock.system(),
             OPTIONS);
 
     /** The work under "key". The clean-up of {@code usingWhen} notes what it sees. */

@@ -1,14 +1,11 @@
 package io.redislock.reactor;
 
-import java.security.SecureRandom;
-import java.time.Duration;
-import java.util.List;
-
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
-import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.test.internal.InMemoryLockStore;
 import io.redislock.test.internal.ReactorClock;
+import java.time.Duration;
+import java.util.function.Consumer;
 import reactor.core.scheduler.Scheduler;
 import reactor.test.scheduler.VirtualTimeScheduler;
 
@@ -33,14 +30,17 @@ final class VirtualLocks implements AutoCloseable {
 
     /** Further locks on the same store, whose signals arrive there. */
     ReactiveRedisLocks locksOn(Scheduler scheduler) {
-        LockEnvironment environment = new LockEnvironment(store, new OwnerTokens(new SecureRandom()), clock, scheduler,
-                new SafeListener(List.of(listener)));
-        return new DefaultReactiveRedisLocks(environment, "", LockOptions.defaults(), Duration.ofSeconds(5));
+        return configured(builder -> builder.scheduler(scheduler));
+    }
+
+    /** Further locks on the same store. */
+    ReactiveRedisLocks configured(Consumer<ReactiveRedisLocks.Builder> configuration) {
+        return StoreLocks.on(store, clock, builder -> configuration.accept(builder.listener(listener)));
     }
 
     /** Further locks on the same store, with these defaults. */
     ReactiveRedisLocks locksWith(LockOptions defaults) {
-        return new DefaultReactiveRedisLocks(store, clock, defaults, listener);
+        return StoreLocks.on(store, clock, defaults, listener);
     }
 
     void pass(Duration duration) {

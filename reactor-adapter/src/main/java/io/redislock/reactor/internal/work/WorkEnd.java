@@ -6,33 +6,14 @@ import reactor.util.context.ContextView;
 
 /**
  * Tells the release of a lock, through its context, that the work under the lock has ended by itself. Only then is it
- * known when nothing of the work runs any more. A cancel that comes at the end leaves that to another thread.
+ * known when nothing of the work runs any more.
  */
-public final class WorkEnd {
+public enum WorkEnd {
 
-    private final boolean onAllThreads;
-    private volatile boolean cancelled;
-
-    /**
-     * @param onAllThreads whether nothing of the work runs any more when the release begins, as with a coroutine and
-     *     its children; else a {@code doFinally} in it may follow on the present thread
-     */
-    public WorkEnd(boolean onAllThreads) {
-        this.onAllThreads = onAllThreads;
-    }
-
-    public boolean isOnAllThreads() {
-        return onAllThreads;
-    }
-
-    /** The work is about to be cancelled. */
-    public void cancelled() {
-        cancelled = true;
-    }
-
-    public boolean isCancelled() {
-        return cancelled;
-    }
+    /** A {@code doFinally} in the work may still follow on the present thread. */
+    ON_THIS_THREAD,
+    /** Nothing of the work runs any more, as with a coroutine and its children. */
+    ON_ALL_THREADS;
 
     /** A release that follows the end of the work. */
     public <T> Mono<T> followedBy(Mono<T> release) {

@@ -1,4 +1,4 @@
-/** What wrapped locks tell the code that runs work under them. */
+/** Scopes work around a {@link io.redislock.reactor.RedisLock}. Knows nothing of how a lock is acquired or held. */
 @NullMarked
 package io.redislock.reactor.internal.work;
 

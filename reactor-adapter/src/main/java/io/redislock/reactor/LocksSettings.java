@@ -1,0 +1,25 @@
+package io.redislock.reactor;
+
+import io.redislock.LockListener;
+import io.redislock.LockOptions;
+import java.time.Duration;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import reactor.core.scheduler.Scheduler;
+
+/**
+ * What the builder has collected, apart from how to connect.
+ *
+ * @param scheduler the one that the application has configured, if any
+ */
+record LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> listeners,
+        @Nullable Scheduler scheduler, Duration fencingRetention, Duration drainTimeout, Duration closeTimeout) {
+
+    /** A day: no server's clock should be further behind after a failover or a new set-up. */
+    static final Duration FENCING_RETENTION = Duration.ofHours(24);
+    static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(5);
+
+    LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> listeners) {
+        this(keyPrefix, defaults, listeners, null, FENCING_RETENTION, Duration.ZERO, CLOSE_TIMEOUT);
+    }
+}

@@ -1,0 +1,104 @@
+package io.redislock.reactor.internal.work;
+
+import io.redislock.reactor.LockCallable;
+import io.redislock.reactor.RedisLock;
+import java.util.Objects;
+import java.util.concurrent.RejectedExecutionException;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.Exceptions;
+import reactor.core.publisher.MonoSink;
+import reactor.core.scheduler.Scheduler;
+import reactor.core.scheduler.Schedulers;
+
+/**
+ * A blocking function that holds its {@link WorkScope} until it has returned. A cancel interrupts it.
+ *
+ * <p>Not {@code subscribeOn}: on a cancel that hands the thread back to {@code boundedElastic} as idle, so the next
+ * task queues behind a function that is still running.
+ */
+final class BlockingCall<T> implements Runnable {
+
+    /** What a blocking function subscribes to does not inherit its Reactor context. */
+    private static final ThreadLocal<Boolean> RUNNING = ThreadLocal.withInitial(() -> false);
+
+    private final RedisLock lock;
+    private final LockCallable<? extends T> function;
+    private final MonoSink<T> sink;
+    private final WorkScope scope;
+    private @Nullable Thread thread;
+    private boolean cancelled;
+
+    BlockingCall(RedisLock lock, LockCallable<? extends T> function, MonoSink<T> sink) {
+        this.lock = lock;
+        this.function = function;
+        this.sink = sink;
+        this.scope = Objects.requireNonNull(WorkScope.current(sink.contextView()), "scope");
+    }
+
+    static boolean isOnThisThread() {
+        return RUNNING.get();
+    }
+
+    void start() {
+        sink.onCancel(this::interrupt);
+        runOn(scope.blockingScheduler());
+    }
+
+    private void runOn(Scheduler scheduler) {
+        try {
+            scheduler.schedule(this);
+        } catch (RejectedExecutionException full) {
+            sink.error(full);
+        }
+    }
+
+    @Override
+    public void run() {
+        if (Schedulers.isInNonBlockingThread()) {
+            runOn(Schedulers.boundedElastic());
+            return;
+        }
+        Disposable hold = scope.hold();
+        T value = null;
+        Throwable failure = null;
+        try {
+            if (attach() && lock.isAcquired()) {
+                value = function.call(lock);
+            }
+        } catch (Throwable thrown) {
+            failure = thrown;
+        }
+        boolean awaited = detach();
+        hold.dispose();
+        if (failure == null) {
+            sink.success(value);
+        } else if (awaited) {
+            sink.error(failure);
+        } else if (!(Exceptions.unwrap(failure) instanceof InterruptedException)) {
+            GuardedWork.logUnawaited(lock, failure);
+        }
+    }
+
+    private synchronized boolean attach() {
+        thread = Thread.currentThread();
+        RUNNING.set(true);
+        return !cancelled;
+    }
+
+    private synchronized boolean detach() {
+        thread = null;
+        RUNNING.remove();
+        if (cancelled) {
+            Thread.interrupted(); // it was meant for the function, not for the release or the next task
+        }
+        return !cancelled;
+    }
+
+    private synchronized void interrupt() {
+        cancelled = true;
+        if (thread != null) {
+            thread.interrupt();
+        }
+    }
+}

@@ -1,0 +1,173 @@
+package io.redislock.reactor.internal.work;
+
+import io.redislock.LockLostException;
+import io.redislock.reactor.RedisLock;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+import reactor.core.publisher.Flux;
+import reactor.core.scheduler.Scheduler;
+import reactor.core.scheduler.Schedulers;
+import reactor.util.context.Context;
+import reactor.util.context.ContextView;
+
+/**
+ * Counts what still runs under a lock. The release waits for the count to reach zero, and the lease is renewed until
+ * then. Work finds its scope in the Reactor context.
+ *
+ * <pre>
+ *   the work's publisher   begin ------------- cancelled: exit
+ *   a transaction in it            hold ------------------------ rolled back: dispose
+ *   the lock               held ------------------------------------------------------ released
+ * </pre>
+ *
+ * <p>Monitors are taken from an inner scope to an outer one, and no foreign code runs under them.
+ */
+public final class WorkScope {
+
+    /** A key of its own, because a bare {@code acquire} inside the work sees the scope too. */
+    private enum Key { ACQUIRING }
+
+    private volatile @Nullable WorkScope outer;
+    private volatile @Nullable RedisLock lock;
+    private volatile @Nullable Scheduler scheduler;
+    private @Nullable Runnable onEnd;
+    private @Nullable Disposable enclosingHold;
+    private int running;
+
+    /** @param caller the context of the call, which may be that of work under another lock */
+    public WorkScope(ContextView caller) {
+        this.outer = firstRunning(current(caller));
+    }
+
+    /** The innermost scope of this context, which may have ended; {@code null} outside any. */
+    public static @Nullable WorkScope current(ContextView context) {
+        return context.getOrDefault(WorkScope.class, null);
+    }
+
+    /** The scope that an acquisition with this context is for; {@code null} for a bare {@code acquire}. */
+    public static @Nullable WorkScope ofAcquisition(ContextView context) {
+        return context.getOrDefault(Key.ACQUIRING, null);
+    }
+
+    /** Whether a call with this context, on this thread, comes from work that is running under a lock. */
+    public static boolean encloses(ContextView context) {
+        return firstRunning(current(context)) != null || BlockingCall.isOnThisThread();
+    }
+
+    private static @Nullable WorkScope firstRunning(@Nullable WorkScope innermost) {
+        WorkScope scope = innermost;
+        while (scope != null && !scope.isRunning()) {
+            scope = scope.outer;
+        }
+        return scope;
+    }
+
+    /** The context for acquiring the lock. Unlike an interface on the handle, it passes through any decorator. */
+    public Context acquiring(Context caller) {
+        return caller.put(Key.ACQUIRING, this);
+    }
+
+    /** The context of the work. */
+    public Context within(Context caller) {
+        return WorkContext.of(Objects.requireNonNull(lock, "running"), caller).put(WorkScope.class, this);
+    }
+
+    /**
+     * The work begins, and counts until {@link #exit}. Check {@link RedisLock#isAcquired()} afterwards: closing
+     * releases a lock at once unless its scope is running.
+     *
+     * @param release called once, on the thread that brings the count to zero
+     */
+    public synchronized void begin(RedisLock acquired, Runnable release) {
+        running = 1;
+        onEnd = release;
+        lock = acquired;
+    }
+
+    public boolean isRunning() {
+        return lock != null;
+    }
+
+    /** The lock; {@code null} unless the scope is running. */
+    public @Nullable RedisLock lock() {
+        return lock;
+    }
+
+    /** Defers the release of this lock and all enclosing ones, as far as they are not released yet, until disposed. */
+    public Disposable hold() {
+        if (!enter()) {
+            WorkScope enclosing = outer;
+            return enclosing == null ? Disposables.disposed() : enclosing.hold();
+        }
+        holdEnclosing();
+        Disposable.Swap once = Disposables.swap();
+        once.replace(this::exit);
+        return once;
+    }
+
+    /** Defers the release of the enclosing locks until this scope has ended. */
+    public synchronized void holdEnclosing() {
+        WorkScope enclosing = outer;
+        if (running > 0 && enclosing != null && enclosingHold == null) {
+            enclosingHold = enclosing.hold();
+        }
+    }
+
+    /** The losses of the enclosing locks. They arrive as a cancel, which work that finishes on cancel ignores. */
+    public Flux<LockLostException> enclosingLosses() {
+        Flux<LockLostException> losses = Flux.empty();
+        for (WorkScope scope = outer; scope != null; scope = scope.outer) {
+            RedisLock enclosing = scope.lock;
+            if (enclosing != null) {
+                losses = losses.mergeWith(enclosing.lost().map(loss -> new LockLostException(enclosing.key(), loss)));
+            }
+        }
+        return losses;
+    }
+
+    /** Counts until {@link #exit}. Returns false, and does not count, when the scope is not running. */
+    synchronized boolean enter() {
+        if (running == 0) {
+            return false;
+        }
+        running++;
+        return true;
+    }
+
+    /** Ends what {@link #begin} or {@link #enter} has counted. */
+    public void exit() {
+        Runnable release;
+        Disposable enclosing;
+        synchronized (this) {
+            if (--running > 0) {
+                return;
+            }
+            release = Objects.requireNonNull(onEnd, "begun");
+            enclosing = enclosingHold;
+            // A context can outlive the work, and must not retain it.
+            onEnd = null;
+            enclosingHold = null;
+            lock = null;
+            outer = firstRunning(outer);
+        }
+        try {
+            release.run();
+        } finally {
+            if (enclosing != null) {
+                enclosing.dispose();
+            }
+        }
+    }
+
+    /** Records the scheduler that the locks were configured with. */
+    public void blockOn(Scheduler configured) {
+        scheduler = configured;
+    }
+
+    Scheduler blockingScheduler() {
+        Scheduler configured = scheduler;
+        return configured == null || configured == Schedulers.immediate() ? Schedulers.boundedElastic() : configured;
+    }
+}

@@ -1,0 +1,289 @@
+package io.redislock.reactor.internal.work;
+
+import io.redislock.LockLostException;
+import io.redislock.LockOptions;
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.RedisLock;
+import java.util.Objects;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+import org.reactivestreams.Publisher;
+import org.reactivestreams.Subscription;
+import reactor.core.CoreSubscriber;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Operators;
+import reactor.util.context.Context;
+
+/**
+ * One subscription to {@link GuardedWork}: acquires, runs the work, releases, and then signals the outcome.
+ *
+ * <p>Every call into the work (subscribe, request, cancel) counts in the {@link WorkScope}, so the lock is never
+ * released under synchronous work. {@code usingWhen} cannot do this: it releases before it cancels, passes no cancel
+ * on during its first request, and neither releases nor signals after a fatal error.
+ *
+ * <p>The monitor guards the fields only. No foreign code runs under it.
+ */
+final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
+
+    private final CoreSubscriber<? super T> actual;
+    private final Function<? super RedisLock, ? extends Publisher<? extends T>> work;
+    private final boolean single;
+    private final boolean finishOnCancel;
+    private final WorkScope scope;
+
+    private @Nullable Subscription acquiring;
+    private @Nullable Subscription working;
+    /** Demand that came before the work was subscribed to. */
+    private long requested;
+    private @Nullable RedisLock lock;
+    private volatile boolean cancelled;
+    /** The outcome of the work is settled, and its further signals are ignored. */
+    private volatile boolean done;
+    private boolean signalled;
+    private @Nullable T value;
+    private @Nullable Throwable error;
+    private @Nullable Thread completedOn;
+
+    /** @param single whether the first value ends the work, and is held back until the release */
+    WorkSubscriber(CoreSubscriber<? super T> actual, Function<? super RedisLock, ? extends Publisher<? extends T>> work,
+            boolean single, LockOptions options) {
+        this.actual = actual;
+        this.work = work;
+        this.single = single;
+        this.finishOnCancel = options.isFinishOnCancel();
+        this.scope = new WorkScope(actual.currentContext());
+    }
+
+    void start(Mono<RedisLock> acquisition) {
+        actual.onSubscribe(this);
+        acquisition.subscribe(new LockSubscriber());
+    }
+
+    private void run(RedisLock acquired) {
+        boolean wanted;
+        synchronized (this) {
+            lock = acquired;
+            acquiring = null;
+            wanted = !cancelled;
+            scope.begin(acquired, () -> release(acquired));
+        }
+        if (!wanted) {
+            abort(null);
+            return;
+        }
+        callWork(() -> {
+            if (finishOnCancel) {
+                scope.holdEnclosing();
+            }
+            // Before the work is called: a subscriber in the work would come first, and could delay the loss.
+            acquired.lost().subscribe(loss -> lost(new LockLostException(acquired.key(), loss)), this::lost);
+            Flux.<T>defer(() -> called(acquired)).contextWrite(scope::within).subscribe(this);
+        });
+    }
+
+    private Flux<T> called(RedisLock acquired) {
+        return !acquired.isAcquired() ? Flux.empty() : Flux.from(Objects.requireNonNull(work.apply(acquired), () ->
+                "the work under the lock " + WireText.shown(acquired.key()) + " returned null instead of a publisher"));
+    }
+
+    private void callWork(Runnable call) {
+        if (scope.enter()) {
+            try {
+                call.run();
+            } catch (Throwable fatal) { // Reactor throws these instead of signalling them
+                if (!abort(fatal)) {
+                    Operators.onErrorDropped(fatal, currentContext());
+                }
+            } finally {
+                scope.exit();
+            }
+        }
+    }
+
+    @Override
+    public void request(long n) {
+        if (!Operators.validate(n)) {
+            return;
+        }
+        Subscription upstream;
+        synchronized (this) {
+            upstream = working;
+            requested = Operators.addCap(requested, n);
+        }
+        if (upstream != null) {
+            callWork(() -> upstream.request(n));
+        }
+    }
+
+    @Override
+    public void cancel() {
+        RedisLock held;
+        Subscription waiting;
+        synchronized (this) {
+            if (cancelled || signalled) {
+                return;
+            }
+            cancelled = true;
+            held = lock;
+            waiting = acquiring;
+        }
+        if (waiting != null) {
+            waiting.cancel();
+        } else if (held != null && finishOnCancel) {
+            scope.enclosingLosses().takeUntilOther(held.lost()).subscribe(this::lost, this::lost);
+            request(Long.MAX_VALUE);
+        } else if (held != null) {
+            abort(null);
+        }
+    }
+
+    @Override
+    public void onSubscribe(Subscription subscription) {
+        long demand;
+        synchronized (this) {
+            working = subscription;
+            demand = requested;
+        }
+        if (done) {
+            subscription.cancel();
+        } else if (demand > 0) {
+            callWork(() -> subscription.request(demand));
+        }
+    }
+
+    @Override
+    public void onNext(T next) {
+        if (!single && !done && !cancelled) {
+            actual.onNext(next);
+        } else if (single && settle(next, null, Thread.currentThread())) {
+            scope.exit();
+        } else {
+            Operators.onDiscard(next, currentContext());
+        }
+    }
+
+    /** An error after the outcome is settled is the work's reaction to the cancel, such as an interrupt. */
+    @Override
+    public void onError(Throwable failure) {
+        if (settle(null, failure, null)) {
+            scope.exit();
+        }
+    }
+
+    @Override
+    public void onComplete() {
+        if (!done && settle(null, null, Thread.currentThread())) {
+            scope.exit();
+        }
+    }
+
+    @Override
+    public Context currentContext() {
+        return actual.currentContext();
+    }
+
+    private synchronized boolean settle(@Nullable T result, @Nullable Throwable failure, @Nullable Thread completing) {
+        if (done) {
+            return false;
+        }
+        value = result;
+        error = failure;
+        completedOn = completing;
+        done = true;
+        return true;
+    }
+
+    /** Cancels the work. Returns false when its outcome was settled before. */
+    private boolean abort(@Nullable Throwable reason) {
+        scope.holdEnclosing();
+        if (!settle(null, reason, null)) {
+            return false;
+        }
+        Subscription upstream = working;
+        if (upstream != null) {
+            callWork(upstream::cancel);
+        }
+        scope.exit();
+        return true;
+    }
+
+    private void lost(Throwable loss) {
+        abort(loss);
+        if (scope.isRunning()) {
+            signal(loss); // what still runs may never end, and must not keep the caller waiting
+        }
+    }
+
+    private void release(RedisLock held) {
+        Mono<Boolean> release = held.release();
+        (completedOn == Thread.currentThread() ? WorkEnd.ON_THIS_THREAD.followedBy(release) : release)
+                .subscribe(null, this::signal, () -> signal(GuardedWork.lossOf(held)), currentContext());
+    }
+
+    /** @param lockFailure replaces a result of the work, but not its error */
+    private void signal(@Nullable Throwable lockFailure) {
+        synchronized (this) {
+            if (signalled) {
+                return;
+            }
+            signalled = true;
+        }
+        Throwable failure = error == null ? lockFailure : error;
+        if (cancelled || failure != null) {
+            Operators.onDiscard(value, currentContext());
+        }
+        if (cancelled) {
+            if (finishOnCancel && lock != null && error != null) {
+                GuardedWork.logUnawaited(lock, error);
+            }
+        } else if (failure != null) {
+            actual.onError(failure);
+        } else {
+            if (value != null) {
+                actual.onNext(value);
+            }
+            actual.onComplete();
+        }
+    }
+
+    /** Takes the lock even after a cancel, so that it is released. */
+    private final class LockSubscriber implements CoreSubscriber<RedisLock> {
+
+        private final Context context = scope.acquiring(actual.currentContext());
+
+        @Override
+        public void onSubscribe(Subscription subscription) {
+            synchronized (WorkSubscriber.this) {
+                acquiring = subscription;
+            }
+            if (cancelled) {
+                subscription.cancel();
+            } else {
+                subscription.request(Long.MAX_VALUE);
+            }
+        }
+
+        @Override
+        public void onNext(RedisLock acquired) {
+            run(acquired);
+        }
+
+        @Override
+        public void onError(Throwable failure) {
+            signal(failure);
+        }
+
+        @Override
+        public void onComplete() {
+            if (lock == null) {
+                signal(null);
+            }
+        }
+
+        @Override
+        public Context currentContext() {
+            return context;
+        }
+    }
+}
