@@ -25,6 +25,12 @@ class LockedMethodsConfiguration {
         return new LockedMethods(locks, environment);
     }
 
+    @Bean
+    @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+    static TransactionAdvicePostProcessor redisLockTransactionAdvicePostProcessor() {
+        return new TransactionAdvicePostProcessor();
+    }
+
     /** Also with {@code spring.aop.auto=false}, as for transactions: without a proxy, a method would run unlocked. */
     static class Proxies implements ImportBeanDefinitionRegistrar {
 

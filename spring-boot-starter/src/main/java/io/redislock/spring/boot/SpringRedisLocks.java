@@ -39,6 +39,7 @@ class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Initializi
     private final int phase;
     private final LockOptions defaults;
     private final List<LockListener> listeners;
+    private final EnclosingTransactions transactions = new EnclosingTransactions();
 
     /**
      * @param phase that of the connection factory
@@ -141,7 +142,10 @@ class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Initializi
     private <T> Mono<T> mono(String key, @Nullable LockOptions acquiring, Function<ReactiveRedisLocks, Mono<T>> call) {
         ReactiveRedisLocks now = connection.current();
         Mono<T> made = now == null ? notReached(key, acquiring) : call.apply(now);
-        return Mono.defer(() -> {
+        return Mono.deferContextual(context -> {
+            if (acquiring != null) {
+                transactions.warnIfInside(context, key, acquiring);
+            }
             ReactiveRedisLocks then = connection.current();
             return then == null || then == now ? made : call.apply(then);
         });
