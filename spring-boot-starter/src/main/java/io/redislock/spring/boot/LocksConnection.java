@@ -107,7 +107,7 @@ final class LocksConnection {
         starts++;
     }
 
-    /** Closes the locks, and blocks for it, for their close timeout at most. They may be started again. */
+    /** Closes the locks, and blocks for it, for their drain and close timeouts at most. They may be started again. */
     void stop() {
         ReactiveRedisLocks locks = halt();
         if (locks != null) {

@@ -13,12 +13,12 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.LazyInitializationExcludeFilter;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
-import org.springframework.boot.autoconfigure.condition.ConditionalOnBooleanProperty;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnSingleCandidate;
 import org.springframework.boot.context.properties.EnableConfigurationProperties;
 import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Conditional;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
 import org.springframework.context.annotation.ImportRuntimeHints;
@@ -41,7 +41,7 @@ import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactor
     "org.springframework.boot.actuate.autoconfigure.metrics.CompositeMeterRegistryAutoConfiguration"
 })
 @ConditionalOnClass({LettuceConnectionFactory.class, RedisClient.class})
-@ConditionalOnBooleanProperty(name = "redislock.enabled", matchIfMissing = true)
+@Conditional(OnSwitch.Enabled.class)
 @EnableConfigurationProperties(RedisLockProperties.class)
 @Import(LockedMethodsConfiguration.class)
 @ImportRuntimeHints(LettuceSource.Hints.class)
@@ -58,6 +58,7 @@ public class RedisLockAutoConfiguration {
         List<LockListener> listeners = lockListeners.orderedStream().toList();
         LocksConnection connection = new LocksConnection(redis, () -> {
             ReactiveRedisLocks.Builder builder = redis.builder();
+            builder.drainTimeout(AwaitTermination.period(application.getEnvironment())); // unless the property is set
             properties.applyTo(builder);
             listeners.forEach(builder::listener);
             return builder;

@@ -22,6 +22,8 @@ import reactor.core.scheduler.Schedulers;
  * @param blockingWork Whether work under locks may block its thread: it then starts on Schedulers.boundedElastic().
  * @param keyPrefix Put before every key on the server.
  * @param closeTimeout How long closing waits for what is under way when the application stops.
+ * @param drainTimeout How long running work may finish at shutdown before it is cancelled. Unless set, the
+ * await-termination period of Spring's tasks, or else zero.
  * @param name Name of locks in metrics: the value of their tag "lock".
  * @param expiry How long a key lives on the server unless it is extended or released.
  * @param maxRetries How often a busy lock is asked for again. Unbounded unless set.
@@ -30,7 +32,9 @@ import reactor.core.scheduler.Schedulers;
  * @param jitter Share of a delay, from 0 to 1, by which it is moved at random.
  * @param waitAtMost Bound on the whole wait for a busy lock. None where max-retries is set, unless set too.
  * @param commandTimeout How long Redis may take to answer one command. Never more than the expiry.
- * @param autoRenew Renews leases while they are held, at a third of the expiry, for this long at most.
+ * @param autoRenew Maximum time for which a lease is renewed. Unless set, one hour for withLock and annotated methods,
+ * and no renewal for acquire.
+ * @param finishOnCancel Whether work that has begun runs to its end under the lock when its caller cancels.
  * @param fenced Whether each acquisition mints a fencing token.
  * @param fencingRetention How long the last fencing token of a key is kept, at least.
  */
@@ -42,6 +46,7 @@ record RedisLockProperties(
         @DefaultValue("false") boolean blockingWork,
         @Nullable String keyPrefix,
         @Nullable Duration closeTimeout,
+        @Nullable Duration drainTimeout,
         @Nullable String name,
         @Nullable Duration expiry,
         @Nullable Long maxRetries,
@@ -51,6 +56,7 @@ record RedisLockProperties(
         @Nullable Duration waitAtMost,
         @Nullable Duration commandTimeout,
         @Nullable Duration autoRenew,
+        @DefaultValue("false") boolean finishOnCancel,
         @DefaultValue("false") boolean fenced,
         @Nullable Duration fencingRetention) {
 
@@ -62,6 +68,7 @@ record RedisLockProperties(
     void applyTo(ReactiveRedisLocks.Builder builder) {
         with(builder, "key-prefix", keyPrefix, ReactiveRedisLocks.Builder::keyPrefix);
         with(builder, "close-timeout", closeTimeout, ReactiveRedisLocks.Builder::closeTimeout);
+        with(builder, "drain-timeout", drainTimeout, ReactiveRedisLocks.Builder::drainTimeout);
         with(builder, "fencing-retention", fencingRetention, ReactiveRedisLocks.Builder::fencingRetention);
         if (blockingWork) {
             builder.scheduler(Schedulers.boundedElastic());
@@ -86,6 +93,7 @@ record RedisLockProperties(
         // One option has both values, so each is set together with the current value of the other.
         options = with(options, "max-retries", maxRetries, (so, retries) -> so.retry(retries, so.retryDelay()));
         options = with(options, "retry-delay", retryDelay, (so, delay) -> so.retry(so.maxRetries(), delay));
+        options = finishOnCancel ? options.finishOnCancel() : options;
         return fenced ? options.fenced() : options;
     }
 

@@ -28,7 +28,10 @@ class DocumentedPropertiesTest {
     }
 
     private static String shown(Object defaultValue) {
-        return defaultValue == null || defaultValue.equals("") ? "none" : "`" + defaultValue + "`";
+        if (defaultValue == null) {
+            return "not set";
+        }
+        return defaultValue.equals("") ? "none" : "`" + defaultValue + "`";
     }
 
     private static Map<String, String> table() {

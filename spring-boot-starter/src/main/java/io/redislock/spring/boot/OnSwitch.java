@@ -1,0 +1,63 @@
+package io.redislock.spring.boot;
+
+import org.jspecify.annotations.Nullable;
+import org.springframework.boot.autoconfigure.condition.ConditionOutcome;
+import org.springframework.boot.autoconfigure.condition.SpringBootCondition;
+import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.boot.context.properties.source.InvalidConfigurationPropertyValueException;
+import org.springframework.context.annotation.ConditionContext;
+import org.springframework.core.convert.ConversionException;
+import org.springframework.core.convert.support.DefaultConversionService;
+import org.springframework.core.env.Environment;
+import org.springframework.core.type.AnnotatedTypeMetadata;
+
+/**
+ * Matches unless a boolean property is off. Spring Boot's own conditions compare with the text "true", so that "yes"
+ * or a typo would switch the locks off.
+ */
+abstract class OnSwitch extends SpringBootCondition {
+
+    private final String property;
+
+    OnSwitch(String property) {
+        this.property = property;
+    }
+
+    @Override
+    public ConditionOutcome getMatchOutcome(ConditionContext context, AnnotatedTypeMetadata metadata) {
+        boolean on = isOn(context.getEnvironment());
+        return new ConditionOutcome(on, property + " is " + on);
+    }
+
+    boolean isOn(Environment environment) {
+        String text = Binder.get(environment).bind(property, String.class).orElse("true");
+        Boolean on = parse(text);
+        if (on == null) {
+            throw new InvalidConfigurationPropertyValueException(property, text,
+                    "Write true or false (or on/off, yes/no, 1/0).");
+        }
+        return on;
+    }
+
+    private static @Nullable Boolean parse(String text) {
+        try {
+            return DefaultConversionService.getSharedInstance().convert(text, Boolean.class);
+        } catch (ConversionException invalid) {
+            return null;
+        }
+    }
+
+    static final class Enabled extends OnSwitch {
+
+        Enabled() {
+            super("redislock.enabled");
+        }
+    }
+
+    static final class ProblemDetails extends OnSwitch {
+
+        ProblemDetails() {
+            super("redislock.problem-details");
+        }
+    }
+}

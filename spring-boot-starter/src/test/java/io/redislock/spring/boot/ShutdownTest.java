@@ -1,0 +1,112 @@
+package io.redislock.spring.boot;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.time.Duration;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.RedisServer;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.autoconfigure.task.TaskSchedulingAutoConfiguration;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.context.event.ContextClosedEvent;
+import org.springframework.context.event.EventListener;
+import org.springframework.mock.env.MockEnvironment;
+import org.springframework.scheduling.annotation.EnableScheduling;
+import org.springframework.scheduling.annotation.Scheduled;
+import org.springframework.web.bind.annotation.GetMapping;
+import org.springframework.web.bind.annotation.RestController;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
+
+/** Work under a lock gets the time at shutdown that the application has configured. */
+class ShutdownTest {
+
+    private static final String AWAIT = "spring.task.scheduling.shutdown.await-termination";
+
+    private final String prefix = "redislock.key-prefix=" + UUID.randomUUID();
+
+    @ParameterizedTest
+    @CsvSource({
+        "redislock.drain-timeout=1m, onComplete",
+        AWAIT + "=true, onComplete",
+        AWAIT + "=true redislock.drain-timeout=0s, cancel",
+        AWAIT + "=false, cancel"
+    })
+    void scheduledJobFinishesOnlyIfItIsAwaited(String properties, String outcome) {
+        Job job = new Job(outcome.equals("cancel") ? Await.PATIENCE : Duration.ofMillis(300));
+        Contexts.on(RedisServer.shared()).withPropertyValues(prefix).withPropertyValues(properties.split(" "))
+                .withConfiguration(AutoConfigurations.of(TaskSchedulingAutoConfiguration.class))
+                .withUserConfiguration(Scheduling.class).withBean(Job.class, () -> job)
+                .run(context -> assertThat(job.started).succeedsWithin(Await.PATIENCE));
+
+        assertThat(job.outcome).succeedsWithin(Await.PATIENCE).isEqualTo(outcome);
+    }
+
+    @Test
+    void longestAwaitedPeriodApplies() {
+        MockEnvironment environment = new MockEnvironment().withProperty(AWAIT + "-period", "10s");
+        assertThat(AwaitTermination.period(environment)).isZero();
+        environment.setProperty(AWAIT, "true");
+        assertThat(AwaitTermination.period(environment)).hasSeconds(10);
+        environment.setProperty("spring.task.execution.shutdown.await-termination", "true");
+        assertThat(AwaitTermination.period(environment)).hasSeconds(30);
+        environment.setProperty("spring.lifecycle.timeout-per-shutdown-phase", "1m");
+        assertThat(AwaitTermination.period(environment)).hasMinutes(1);
+    }
+
+    @Test
+    void gracefulShutdownLetsARequestFinishUnderItsLock() {
+        Job job = new Job(Duration.ofMillis(300));
+        FutureTask<Integer> status;
+        try (ConfigurableApplicationContext service = WebService.start(
+                beans -> beans.registerBean(Job.class, () -> job), prefix, "server.shutdown=graceful")) {
+            status = new FutureTask<>(() -> LocalWeb.get(service, "/job").statusCode());
+            new Thread(status).start();
+            assertThat(job.started).succeedsWithin(Await.PATIENCE);
+        }
+
+        assertThat(status).succeedsWithin(Await.PATIENCE).isEqualTo(200);
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @EnableScheduling
+    static class Scheduling {
+    }
+
+    /** Runs until some time after the context has begun to close. */
+    @RestController
+    static class Job {
+
+        private final CompletableFuture<Boolean> started = new CompletableFuture<>();
+        private final CompletableFuture<String> outcome = new CompletableFuture<>();
+        private final Sinks.Empty<Void> closing = Sinks.empty();
+        private final Duration overrun;
+
+        Job(Duration overrun) {
+            this.overrun = overrun;
+        }
+
+        @EventListener(ContextClosedEvent.class)
+        public void closing() {
+            closing.tryEmitEmpty();
+        }
+
+        @GetMapping("/job")
+        @Scheduled(fixedRate = 1, timeUnit = TimeUnit.HOURS)
+        @Locked("'job'")
+        public Mono<Void> run() {
+            started.complete(true);
+            return closing.asMono().then(Mono.delay(overrun)).then()
+                    .doFinally(signal -> outcome.complete(signal.toString()));
+        }
+    }
+}
