@@ -472,6 +472,98 @@
       </modules>
     </profile>
     <profile>
+      <!-- For .ci/compatibility, which first builds the releases. -->
+      <id>compatibility</id>
+      <modules>
+        <module>spring-boot-starter</module>
+        <module>.ci/releases</module>
+      </modules>
+      <properties>
+        <maven.test.skip>true</maven.test.skip>
+      </properties>
+    </profile>
+    <profile>
+      <!-- For .ci/lint, which sets lint.exempt. Checkstyle and Error Prone are the last versions for JDK 17. -->
+      <id>lint</id>
+      <properties>
+        <kotlin.phase>none</kotlin.phase>
+      </properties>
+      <build>
+        <!-- Leaves the classes of the ordinary build alone. -->
+        <directory>${project.basedir}/target/lint</directory>
+        <plugins>
+          <plugin>
+            <artifactId>maven-checkstyle-plugin</artifactId>
+            <version>3.6.0</version>
+            <inherited>false</inherited>
+            <configuration>
+              <configLocation>.ci/style/checkstyle.xml</configLocation>
+              <propertyExpansion>exempt=${lint.exempt}</propertyExpansion>
+              <sourceDirectories>${project.basedir}</sourceDirectories>
+              <excludes>**/target/**</excludes>
+            </configuration>
+            <dependencies>
+              <dependency>
+                <groupId>com.puppycrawl.tools</groupId>
+                <artifactId>checkstyle</artifactId>
+                <version>12.3.1</version>
+              </dependency>
+            </dependencies>
+          </plugin>
+          <plugin>
+            <artifactId>maven-dependency-plugin</artifactId>
+            <inherited>false</inherited>
+            <executions>
+              <execution>
+                <id>ktlint</id>
+                <configuration>
+                  <artifactItems>
+                    <artifactItem>
+                      <groupId>com.pinterest.ktlint</groupId>
+                      <artifactId>ktlint-cli</artifactId>
+                      <version>1.8.0</version>
+                      <classifier>all</classifier>
+                      <overWrite>true</overWrite>
+                      <outputDirectory>${project.basedir}/target</outputDirectory>
+                      <destFileName>ktlint.jar</destFileName>
+                    </artifactItem>
+                  </artifactItems>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <artifactId>maven-compiler-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>default-compile</id>
+                <configuration>
+                  <compilerArgs combine.children="append">
+                    <arg>-XDcompilePolicy=simple</arg>
+                    <arg>--should-stop=ifError=FLOW</arg>
+                    <arg>-Xplugin:ErrorProne -XepDisableAllChecks -Xep:NullAway:ERROR
+                      -XepOpt:NullAway:AnnotatedPackages=io.redislock -XepExcludedPaths:${lint.exempt}</arg>
+                  </compilerArgs>
+                  <annotationProcessorPaths combine.self="override">
+                    <path>
+                      <groupId>com.google.errorprone</groupId>
+                      <artifactId>error_prone_core</artifactId>
+                      <version>2.42.0</version>
+                    </path>
+                    <path>
+                      <groupId>com.uber.nullaway</groupId>
+                      <artifactId>nullaway</artifactId>
+                      <version>0.14.4</version>
+                    </path>
+                  </annotationProcessorPaths>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
       <!-- All tests, with all rounds of the race loops, and those that take minutes: they are tagged "thorough". -->
       <id>thorough</id>
       <properties>

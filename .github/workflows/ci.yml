@@ -8,4 +8,6 @@ jobs:
     timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
+        with:
+          fetch-depth: 0 # the releases are built from their commits
       - run: sudo .ci/run

@@ -1,0 +1,138 @@
+package io.redislock.releases;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.params.provider.Arguments.arguments;
+
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.api.sync.RedisCommands;
+import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.RedisServer;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** A process of each release and one of the current code share a Redis, as they do during an upgrade. */
+class RollingUpgradeTest {
+
+    /** The ACL that the first release documented. Nobody should have to extend it in order to upgrade. */
+    private static final String USER = "user locks on >secret ~app:* ~redislock:minted* ~redislock:accepted* -@all"
+            + " +evalsha +eval +get +set +pttl +pexpire +del +client|tracking +time +exists";
+    private static final List<String> KINDS = List.of("plain", "fenced");
+    private static final List<PeerProcess> PEERS = new ArrayList<>();
+
+    private static RedisServer server;
+    private static RedisClient client;
+    private static RedisCommands<String, String> redis;
+    private static PeerProcess current;
+
+    private final String key = "app:" + UUID.randomUUID();
+
+    @BeforeAll
+    static void start() throws IOException {
+        server = EmbeddedRedis.start(USER);
+        client = RedisClient.create(server.uri());
+        String uri = "redis://locks:secret@" + server.host() + ":" + server.port();
+        current = new PeerProcess(Version.current(), uri);
+        PEERS.add(current);
+        for (Version release : Version.releases()) {
+            PEERS.add(new PeerProcess(release, uri));
+        }
+        redis = client.connect().sync();
+    }
+
+    @AfterAll
+    static void stop() {
+        PEERS.forEach(PeerProcess::stop);
+        client.close();
+        server.close();
+    }
+
+    /** Each release with the current code, in both roles. */
+    static Stream<Arguments> pairs() {
+        return PEERS.stream().filter(peer -> peer != current)
+                .flatMap(release -> Stream.of(arguments(release, current), arguments(current, release)));
+    }
+
+    @ParameterizedTest
+    @MethodSource("pairs")
+    void heldLockIsBusyForTheOtherVersion(PeerProcess holder, PeerProcess other) {
+        for (String kind : KINDS) {
+            assertThat(holder.call("try", key, kind)).isEqualTo("acquired");
+            assertThat(other.call("try", key, "plain")).isEqualTo("busy");
+            assertThat(other.call("try", key, "fenced")).isEqualTo("busy");
+            assertThat(holder.call("extend", key)).isEqualTo("true");
+            assertThat(holder.call("release", key)).isEqualTo("true");
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"plain", "fenced"})
+    void contendingVersionsLoseNoUpdate(String kind) {
+        PEERS.forEach(peer -> peer.send("increment", key, kind, 100));
+
+        assertThat(PEERS).map(PeerProcess::reply).containsOnly("100");
+        assertThat(redis.get(key)).asInt().isEqualTo(100 * PEERS.size());
+    }
+
+    @ParameterizedTest
+    @MethodSource("pairs")
+    void releaseWakesAWaiterOfTheOtherVersion(PeerProcess holder, PeerProcess waiter) {
+        for (String kind : KINDS) {
+            assertThat(holder.call("try", key, kind)).isEqualTo("acquired");
+            assertThat(waiter.call("await", key, kind)).isEqualTo("waiting");
+
+            assertThat(holder.call("release", key)).isEqualTo("true");
+
+            assertThat(waiter.reply()).isEqualTo("acquired");
+            assertThat(waiter.call("release", key)).isEqualTo("true");
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource("pairs")
+    void fencingTokensIncreaseAcrossVersions(PeerProcess first, PeerProcess second) {
+        assertThat(nextToken(first)).isLessThan(nextToken(second));
+
+        // The server's clock alone makes tokens increase. Ahead of it, only the stored token can.
+        List<String> stored = redis.keys("redislock:minted*" + key + "*");
+        assertThat(stored).hasSize(1);
+        long ahead = redis.incrby(stored.get(0), TimeUnit.HOURS.toMicros(1));
+
+        assertThat(List.of(ahead, nextToken(first), nextToken(second), nextToken(first)))
+                .isSorted().doesNotHaveDuplicates();
+    }
+
+    @ParameterizedTest
+    @MethodSource("pairs")
+    void fencedWritesRejectTheStaleTokenOfTheOtherVersion(PeerProcess stale, PeerProcess holder) {
+        long staleToken = nextToken(stale);
+        assertThat(stale.call("set", key, "first", staleToken)).isEqualTo("true");
+        long token = nextToken(holder);
+        assertThat(holder.call("set", key, "second", token)).isEqualTo("true");
+
+        assertThat(stale.call("set", key, "late", staleToken)).isEqualTo("false");
+        assertThat(stale.call("delete", key, staleToken)).isEqualTo("false");
+        assertThat(redis.get(key)).isEqualTo("second");
+
+        assertThat(holder.call("delete", key, nextToken(holder))).isEqualTo("true");
+        assertThat(stale.call("set", key, "late", token)).isEqualTo("false");
+        assertThat(redis.get(key)).isNull();
+    }
+
+    private long nextToken(PeerProcess peer) {
+        assertThat(peer.call("try", key, "fenced")).isEqualTo("acquired");
+        long token = Long.parseLong(peer.call("token", key));
+        assertThat(peer.call("release", key)).isEqualTo("true");
+        return token;
+    }
+}

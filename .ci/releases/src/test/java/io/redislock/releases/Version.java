@@ -1,0 +1,49 @@
+package io.redislock.releases;
+
+import java.io.File;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/** The published jars of a release, or of the current code. */
+record Version(String name, List<Path> jars) {
+
+    static Version current() {
+        return new Version("current", ownClassPath().filter(Version::isPublished).toList());
+    }
+
+    /** Each release, as {@code .ci/compatibility} has built it. */
+    static List<Version> releases() throws IOException {
+        List<Version> releases = new ArrayList<>();
+        for (String commit : Files.readAllLines(Path.of("commits.txt"))) {
+            try (Stream<Path> jars = Files.list(Path.of("target/jars", commit))) {
+                releases.add(new Version(commit.substring(0, 7), jars.toList()));
+            }
+        }
+        return releases;
+    }
+
+    /** The class path of these tests, with this version in place of the current one. */
+    String classPath() {
+        return Stream.concat(jars.stream(), ownClassPath().filter(entry -> !isPublished(entry)))
+                .map(Path::toString)
+                .collect(Collectors.joining(File.pathSeparator));
+    }
+
+    private static Stream<Path> ownClassPath() {
+        return Stream.of(System.getProperty("java.class.path").split(File.pathSeparator)).map(Path::of);
+    }
+
+    private static boolean isPublished(Path entry) {
+        return entry.getFileName().toString().matches("reactive-redis-lock-(?!test-support).*\\.jar");
+    }
+
+    @Override
+    public String toString() {
+        return name;
+    }
+}
