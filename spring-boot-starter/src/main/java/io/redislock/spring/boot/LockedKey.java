@@ -6,14 +6,18 @@ import java.util.List;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
+import io.redislock.internal.protocol.WireText;
 import org.jspecify.annotations.Nullable;
 import org.springframework.context.expression.MethodBasedEvaluationContext;
 import org.springframework.core.DefaultParameterNameDiscoverer;
 import org.springframework.core.ParameterNameDiscoverer;
+import org.springframework.core.annotation.MergedAnnotations;
+import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 import org.springframework.expression.EvaluationContext;
 import org.springframework.expression.Expression;
 import org.springframework.expression.ExpressionException;
 import org.springframework.expression.spel.SpelNode;
+import org.springframework.expression.spel.ast.StringLiteral;
 import org.springframework.expression.spel.ast.VariableReference;
 import org.springframework.expression.spel.standard.SpelExpression;
 import org.springframework.expression.spel.standard.SpelExpressionParser;
@@ -27,10 +31,19 @@ final class LockedKey {
 
     private final Method method;
     private final Expression expression;
+    private final LockedWarnings warnings;
+    private final List<String> names;
+    /** The parameter names where the annotation is written, which may be an interface or a superclass. */
+    private final List<String> annotatedNames;
+    private final boolean spellsNull;
 
     /** @throws LocksNotStartedException when it could never be a key */
-    LockedKey(Method method, String text) {
+    LockedKey(Method method, String text, LockedWarnings warnings) {
         this.method = method;
+        this.warnings = warnings;
+        this.names = names(method);
+        this.annotatedNames = MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY).get(Locked.class)
+                .getSource() instanceof Method annotated ? names(annotated) : names;
         SpelExpression parsed;
         try {
             parsed = new SpelExpressionParser().parseRaw(text);
@@ -39,7 +52,12 @@ final class LockedKey {
                     "Write text in quotes, and arguments with a #: @Locked(\"'order:' + #id\").", malformed);
         }
         this.expression = parsed;
-        List<String> variables = variables(parsed.getAST()).toList();
+        List<String> literals = nodes(parsed.getAST()).filter(StringLiteral.class::isInstance)
+                .map(SpelNode::toStringAST).toList();
+        literals.forEach(this::warnIfNotMeantLiterally);
+        this.spellsNull = literals.stream().anyMatch(literal -> literal.contains("null"));
+        List<String> variables = nodes(parsed.getAST()).filter(VariableReference.class::isInstance)
+                .map(variable -> variable.toStringAST().substring(1)).toList();
         variables.forEach(this::requireArgument);
         if (variables.isEmpty()) {
             requireQuotes();
@@ -47,40 +65,99 @@ final class LockedKey {
     }
 
     String of(@Nullable Object[] arguments) {
-        String key = expression.getValue(context(arguments), String.class);
+        try {
+            return evaluate(arguments);
+        } catch (ExpressionException failed) {
+            throw badKey("cannot be evaluated: " + failed.getSimpleMessage(), failed);
+        }
+    }
+
+    private String evaluate(@Nullable Object[] arguments) {
+        LockedKeyParts parts = new LockedKeyParts();
+        String key = expression.getValue(context(arguments, parts), String.class);
         if (key == null) {
-            throw new IllegalArgumentException("The key of @Locked on " + ClassUtils.getQualifiedMethodName(method)
-                    + " is null: " + expression.getExpressionString());
+            throw badKey("is null: " + expression.getExpressionString(), null);
+        }
+        for (Class<?> type : parts.withoutToString(key)) {
+            String remedy = "Use a property that identifies it, such as #order.id, or implement toString().";
+            if (LockedKeyParts.inherits(type, "hashCode")) {
+                throw badKey("contains a " + type.getTypeName()
+                        + ", which has no toString(): each instance would have a lock of its own. " + remedy, null);
+            }
+            warnings.warn(type.getTypeName() + " has no toString(), so the key contains its hash code, which may "
+                    + "differ between processes", remedy);
+        }
+        if (!spellsNull && parts.hasNull(key)) {
+            warnings.warn("a null in the key is read as the text \"null\", so all such calls share a lock",
+                    "Reject the null before the call, or name a default: (#id ?: 'none').");
+        }
+        if (parts.hasCollection()) {
+            warnings.warn("a collection or an array is joined into one key, so its elements are not locked",
+                    "Lock each element in a call of its own, or use a key that covers all of them.");
         }
         return key;
     }
 
-    private EvaluationContext context(@Nullable Object[] arguments) {
-        return new MethodBasedEvaluationContext(null, method, arguments, NAMES);
+    private IllegalArgumentException badKey(String why, @Nullable Exception cause) {
+        return new IllegalArgumentException(
+                "The key of @Locked on " + ClassUtils.getQualifiedMethodName(method) + " " + why, cause);
     }
 
-    private static Stream<String> variables(SpelNode node) {
-        Stream<String> below = IntStream.range(0, node.getChildCount()).mapToObj(node::getChild)
-                .flatMap(LockedKey::variables);
-        return node instanceof VariableReference ? Stream.concat(Stream.of(node.toStringAST().substring(1)), below)
-                : below;
+    private EvaluationContext context(@Nullable Object[] arguments, LockedKeyParts parts) {
+        MethodBasedEvaluationContext context = new MethodBasedEvaluationContext(null, method, arguments, NAMES) {
+            @Override
+            public @Nullable Object lookupVariable(String name) {
+                int renamed = names.contains(name) ? -1 : annotatedNames.indexOf(name);
+                Object argument = super.lookupVariable(renamed < 0 ? name : "a" + renamed);
+                parts.read(argument);
+                return argument;
+            }
+        };
+        context.setTypeConverter(parts);
+        return context;
+    }
+
+    private static List<String> names(Method method) {
+        String[] names = NAMES.getParameterNames(method);
+        return names == null ? List.of() : Arrays.asList(names);
+    }
+
+    private static Stream<SpelNode> nodes(SpelNode node) {
+        return Stream.concat(Stream.of(node),
+                IntStream.range(0, node.getChildCount()).mapToObj(node::getChild).flatMap(LockedKey::nodes));
     }
 
     private void requireArgument(String name) {
         Object[] some = new Object[method.getParameterCount()];
         Arrays.fill(some, "");
-        if (!ALWAYS_KNOWN.contains(name) && context(some).lookupVariable(name) == null) {
-            String[] names = NAMES.getParameterNames(method);
-            throw LockedMethod.refused(method, "the method has no argument " + name, names == null
+        if (!ALWAYS_KNOWN.contains(name) && context(some, new LockedKeyParts()).lookupVariable(name) == null) {
+            String[] known = NAMES.getParameterNames(method);
+            throw LockedMethod.refused(method, "the method has no argument " + name, known == null
                     ? "Compile with the option -parameters, or write #a0 for the first argument."
-                    : "Its arguments are: " + String.join(", ", names) + ".", null);
+                    : "Its arguments are: " + String.join(", ", known) + ".", null);
+        }
+        int own = names.indexOf(name);
+        int annotated = annotatedNames.indexOf(name);
+        if (own >= 0 && annotated >= 0 && own != annotated) {
+            warnings.warn("#" + name + " is read as #a" + own + ", but is #a" + annotated + " of the annotated method",
+                    "Write the one that you mean, or give the parameters the same names.");
+        }
+    }
+
+    private void warnIfNotMeantLiterally(String literal) {
+        String finding = WireText.shown(literal) + " in the key is taken literally";
+        if (literal.contains("${")) {
+            warnings.warn(finding, "Keys have no placeholders: set redislock.key-prefix, or pass an argument.");
+        } else if (literal.contains("#{") || Stream.concat(names.stream(), annotatedNames.stream())
+                .anyMatch(name -> literal.contains("#" + name))) {
+            warnings.warn(finding, "Write arguments outside the quotes: 'order:' + #id.");
         }
     }
 
     /** Without its quotes a constant key is an expression too, of things that do not exist. */
     private void requireQuotes() {
         try {
-            of(new Object[method.getParameterCount()]);
+            evaluate(new Object[method.getParameterCount()]);
         } catch (ExpressionException unquoted) {
             String text = expression.getExpressionString();
             throw LockedMethod.refused(method, "the key cannot be evaluated: " + unquoted.getMessage(),

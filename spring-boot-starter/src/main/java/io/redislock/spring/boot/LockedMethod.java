@@ -7,9 +7,11 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiFunction;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
+import java.util.regex.Pattern;
 
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
+import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
@@ -30,10 +32,12 @@ import reactor.core.publisher.Mono;
 final class LockedMethod {
 
     private static final int NOT_OVERRIDABLE = Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL;
+    private static final Pattern WITHOUT_UNIT = Pattern.compile("\\+?0*[1-9]\\d*");
 
     private final Method method;
     private final Supplier<ReactiveRedisLocks> locks;
     private final UnaryOperator<String> placeholders;
+    private final LockedWarnings warnings;
     private final LockedKey key;
     private final Supplier<LockOptions> options;
     private final boolean skipIfBusy;
@@ -50,6 +54,7 @@ final class LockedMethod {
         this.method = method;
         this.locks = locks;
         this.placeholders = placeholders;
+        this.warnings = new LockedWarnings(method);
         this.skipIfBusy = locked.skipIfBusy();
         this.suspending = KotlinDetector.isSuspendingFunction(method);
         this.adapter = ReactiveAdapterRegistry.getSharedInstance()
@@ -63,7 +68,15 @@ final class LockedMethod {
             throw refused(method, "the method is private, static or final, so Spring cannot put a lock around it",
                     "Make it a method that a subclass could override; in Kotlin, open.", null);
         }
-        this.key = new LockedKey(method, locked.value());
+        if (skipIfBusy) {
+            LockedResult.requireEmptyAllowed(method, adapter);
+        }
+        LockedResult.warnOfNestedPublisher(method, warnings);
+        if (locked.name().contains("${") || locked.name().contains("#")) {
+            warnings.warn("the name " + WireText.shown(locked.name()) + " is taken literally",
+                    "Write a fixed name, or set redislock.name.");
+        }
+        this.key = new LockedKey(method, locked.value(), warnings);
         if (!Boolean.getBoolean(AbstractAotProcessor.AOT_PROCESSING)) { // properties may be set later
             options(locked, LockOptions.defaults()); // refuses bad values now
         }
@@ -78,16 +91,24 @@ final class LockedMethod {
     private LockOptions options(Locked locked, LockOptions defaults) {
         LockOptions options = locked.skipIfBusy() ? defaults.noWait() : defaults;
         options = locked.name().isEmpty() ? options : options.name(locked.name());
-        options = with(options, locked.expiry(), LockOptions::expiry);
-        options = with(options, locked.waitAtMost(), LockOptions::waitAtMost);
-        options = with(options, locked.autoRenew(), LockOptions::autoRenew);
-        return with(options, locked.atLeast(), LockOptions::holdAtLeast);
+        options = with(options, "expiry", locked.expiry(), LockOptions::expiry);
+        options = with(options, "waitAtMost", locked.waitAtMost(), LockOptions::waitAtMost);
+        options = with(options, "autoRenew", locked.autoRenew(), LockOptions::autoRenew);
+        return with(options, "atLeast", locked.atLeast(), LockOptions::holdAtLeast);
     }
 
-    private LockOptions with(LockOptions soFar, String text, BiFunction<LockOptions, Duration, LockOptions> setter) {
+    private LockOptions with(LockOptions soFar, String attribute, String text,
+            BiFunction<LockOptions, Duration, LockOptions> setter) {
+        if (text.isEmpty()) {
+            return soFar;
+        }
         try {
-            return text.isEmpty() ? soFar
-                    : setter.apply(soFar, DurationStyle.detectAndParse(placeholders.apply(text)));
+            String value = placeholders.apply(text);
+            if (WITHOUT_UNIT.matcher(value).matches()) {
+                warnings.warn(attribute + " = " + WireText.shown(text) + " is read as " + value + " milliseconds",
+                        "Add a unit: " + value + "s or " + value + "ms.");
+            }
+            return setter.apply(soFar, DurationStyle.detectAndParse(value));
         } catch (IllegalArgumentException bad) {
             throw refused(method, bad.getMessage(),
                     "Write a duration that is allowed there, such as 30s or PT30S, or the placeholder of a property that "

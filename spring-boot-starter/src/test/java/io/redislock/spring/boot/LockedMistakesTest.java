@@ -4,13 +4,19 @@ import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisServer;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.springframework.beans.factory.support.StaticListableBeanFactory;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.core.env.StandardEnvironment;
+import org.springframework.http.ResponseEntity;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 import static org.assertj.core.api.Assertions.assertThat;
@@ -104,6 +110,32 @@ class LockedMistakesTest {
         Contexts.on(RedisServer.shared()).withBean(Blocking.class, Blocking::new, bean -> bean.setLazyInit(true))
                 .run(context -> assertThatThrownBy(() -> context.getBean(Blocking.class))
                         .hasMessageContaining("Return a Mono or a Flux"));
+    }
+
+    @Test
+    @ExtendWith(OutputCaptureExtension.class)
+    void doubtfulAnnotationWorksWithOneWarningForEachPlace(CapturedOutput log) {
+        Contexts.on(RedisServer.shared()).withBean(Doubtful.class).run(context ->
+                assertThat(context.getBean(Doubtful.class).work().repeat(1).blockLast(Await.PATIENCE)).isNotNull());
+
+        assertThat(log).containsOnlyOnce("Doubtful.work: atLeast = \"6\" is read as 6 milliseconds. Add a unit: 6s")
+                .containsOnlyOnce("Doubtful.work: expiry = \"${lease:30000}\" is read as 30000 milliseconds")
+                .containsOnlyOnce("Doubtful.work: the name \"${app}\" is taken literally")
+                .containsOnlyOnce("Doubtful.work: the publisher nested in")
+                .doesNotContain("Doubtful.sound");
+    }
+
+    static class Doubtful {
+
+        @Locked(value = "'doubtful'", atLeast = "6", expiry = "${lease:30000}", name = "${app}")
+        Mono<ResponseEntity<Flux<String>>> work() {
+            return Mono.just(ResponseEntity.ok(Flux.empty()));
+        }
+
+        @Locked(value = "'sound'", waitAtMost = "0", expiry = "30s")
+        Mono<ResponseEntity<Enum<?>>> sound() {
+            return Mono.empty();
+        }
     }
 
     static class Blocking {

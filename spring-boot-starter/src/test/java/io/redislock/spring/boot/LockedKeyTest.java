@@ -1,0 +1,134 @@
+package io.redislock.spring.boot;
+
+import java.lang.reflect.Method;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.UUID;
+import java.util.stream.Stream;
+
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.MethodSource;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
+import org.springframework.util.ClassUtils;
+import reactor.core.publisher.Mono;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.junit.jupiter.params.provider.Arguments.arguments;
+
+/** A key that would lock nothing is an error; a doubtful one is used, with one warning. */
+@ExtendWith(OutputCaptureExtension.class)
+class LockedKeyTest {
+
+    private static final Method PAY = ClassUtils.getMethod(Renaming.class, "pay", Object.class);
+
+    static Stream<Arguments> identities() {
+        return Stream.of(
+                arguments("'order:' + #id", new Id()),
+                arguments("#id.toString()", new Id()),
+                arguments("'order:%s'.formatted(#id)", new Id()),
+                arguments("'order:' + #id.part + 'a'", new Composite(new Id())),
+                arguments("'order:' + #id", new Composite(new Id())),
+                arguments("'order:' + #id", new Composite(new byte[1])),
+                arguments("'order:' + #id", new Composite(List.of(Optional.of(Map.of(1, new Id()))))),
+                arguments("'order:' + #id", (Runnable) System::gc));
+    }
+
+    @ParameterizedTest
+    @MethodSource("identities")
+    void objectWithoutToStringIsRejected(String expression, Object id) {
+        assertThatIllegalArgumentException().isThrownBy(() -> key(expression).of(new Object[] {id}))
+                .withMessageContainingAll("Renaming.pay", "has no toString()", "#order.id");
+    }
+
+    @Test
+    void failedEvaluationNamesTheMethod() {
+        assertThatIllegalArgumentException().isThrownBy(() -> key("#id.idd").of(new Object[] {"7"}))
+                .withMessageContainingAll("Renaming.pay", "idd");
+        assertThatIllegalArgumentException().isThrownBy(() -> key("#id").of(new Object[] {new Id()}))
+                .withMessageContainingAll("Renaming.pay", "Id to java.lang.String");
+    }
+
+    static Stream<Arguments> doubtful() {
+        return Stream.of(
+                arguments("'order:' + #id", null, "order:null", "?:"),
+                arguments("'order:' + #id.part", new Composite(null), "order:null", "?:"),
+                arguments("#id", List.of(1, 2), "1,2", "joined into one key"),
+                arguments("'order:' + #id", new int[] {1, 2}, "order:1,2", "joined into one key"),
+                arguments("'order:' + #id.part", new Composite(Set.of(1)), "order:1", "joined into one key"),
+                arguments("'' + #id", new Hashed(), Hashed.class.getName() + "@7", "hash code"),
+                arguments("'${app}:' + #id", 7, "${app}:7", "redislock.key-prefix"),
+                arguments("'order:#id'", 7, "order:#id", "outside the quotes"));
+    }
+
+    @ParameterizedTest
+    @MethodSource("doubtful")
+    void doubtfulKeyIsKeptWithOneWarning(
+            String expression, @Nullable Object id, String expected, String warning, CapturedOutput log) {
+        LockedKey key = key(expression);
+
+        assertThat(List.of(key.of(new Object[] {id}), key.of(new Object[] {id}))).containsOnly(expected);
+        assertThat(log).containsOnlyOnce("Renaming.pay").contains(warning);
+    }
+
+    static Stream<Arguments> sound() {
+        return Stream.of(
+                arguments("'order:' + #orderId", 7, "order:7"),
+                arguments("'order:' + #id", "null,java.lang.Object@1f", "order:null,java.lang.Object@1f"),
+                arguments("'order:' + (#id ?: 'none')", null, "order:none"),
+                arguments("'order:' + #id[0]", List.of(1, 2), "order:1"),
+                arguments("'' + #id", new Composite(7), "Composite[part=7]"),
+                arguments("#id", new UUID(0, 7), "00000000-0000-0000-0000-000000000007"));
+    }
+
+    @ParameterizedTest
+    @MethodSource("sound")
+    void soundKeyGetsNoWarning(String expression, @Nullable Object id, String expected, CapturedOutput log) {
+        assertThat(key(expression).of(new Object[] {id})).isEqualTo(expected);
+        assertThat(log).doesNotContain("@Locked");
+    }
+
+    private static LockedKey key(String expression) {
+        return new LockedKey(PAY, expression, new LockedWarnings(PAY));
+    }
+
+    interface Orders {
+
+        @Locked("'order:' + #orderId")
+        Mono<Void> pay(Object orderId);
+    }
+
+    static class Renaming implements Orders {
+
+        @Override
+        public Mono<Void> pay(Object id) {
+            return Mono.empty();
+        }
+    }
+
+    static class Id {
+    }
+
+    static class Hashed {
+
+        @Override
+        public boolean equals(@Nullable Object other) {
+            return other instanceof Hashed;
+        }
+
+        @Override
+        public int hashCode() {
+            return 7;
+        }
+    }
+
+    record Composite(@Nullable Object part) {
+    }
+}
