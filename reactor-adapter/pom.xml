@@ -214,7 +214,7 @@
                   <goal>java</goal>
                 </goals>
                 <configuration>
-                  <mainClass>io.redislock.reactor.ServerCheck</mainClass>
+                  <mainClass>io.redislock.reactor.topology.ServerCheck</mainClass>
                   <classpathScope>test</classpathScope>
                   <commandlineArgs>${redis}</commandlineArgs>
                 </configuration>

@@ -1,5 +1,7 @@
 package io.redislock.reactor;
 
+import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
+import io.redislock.reactor.internal.waiting.Waiter;
 import io.redislock.reactor.internal.work.WorkScope;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;

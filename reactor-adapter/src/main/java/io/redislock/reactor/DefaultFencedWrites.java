@@ -1,7 +1,5 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.DestinationKey;
@@ -10,7 +8,9 @@ import io.redislock.internal.protocol.FencingTokens;
 import io.redislock.internal.protocol.LockScript;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.lettuce.LettuceFencedStore;
+import io.redislock.reactor.internal.lettuce.connection.OwnConnections;
 import io.redislock.reactor.internal.store.StoreFailure;
+import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;

@@ -1,11 +1,12 @@
 package io.redislock.reactor;
 
-import java.util.List;
-import java.util.Objects;
-
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.cluster.RedisClusterClient;
+import io.redislock.reactor.internal.lettuce.cluster.OwnClusterConnections;
+import io.redislock.reactor.internal.lettuce.connection.OwnConnection;
+import java.util.List;
+import java.util.Objects;
 import reactor.core.publisher.Mono;
 
 /**

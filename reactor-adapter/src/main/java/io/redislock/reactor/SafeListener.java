@@ -1,12 +1,11 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-import java.util.List;
-import java.util.function.Consumer;
-
 import io.redislock.LockListener;
 import io.redislock.LockLoss;
 import io.redislock.LockUnavailableException;
+import java.time.Duration;
+import java.util.List;
+import java.util.function.Consumer;
 import reactor.util.Logger;
 import reactor.util.Loggers;
 

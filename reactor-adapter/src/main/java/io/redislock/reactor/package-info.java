@@ -1,6 +1,6 @@
 /**
  * The API, {@link io.redislock.reactor.ReactiveRedisLocks} and {@link io.redislock.reactor.RedisLock}, and its
- * package-private parts.
+ * thin implementation.
  *
  * <p>An acquisition makes a {@code Waiter}, which runs inside a {@code MonoDiscardOnCancel} and joins the
  * {@code LockEntry} of its key. The entry sends an {@code Attempt}. If that succeeds, the entry makes a

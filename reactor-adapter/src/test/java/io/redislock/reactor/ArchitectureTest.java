@@ -6,19 +6,26 @@ import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
 import io.redislock.LockOptions;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAPackage;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAnyPackage;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.classes;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
-import static com.tngtech.archunit.library.Architectures.layeredArchitecture;
 import static org.assertj.core.api.Assertions.assertThat;
 
 /** Who may know whom, in core and in the adapter. */
 class ArchitectureTest {
 
+    private static final String INTERNAL = "io.redislock.reactor.internal.";
     private static final JavaClasses MAIN = new ClassFileImporter()
             .withImportOption(ImportOption.Predefined.DO_NOT_INCLUDE_TESTS)
             .importPackages("io.redislock");
@@ -34,37 +41,57 @@ class ArchitectureTest {
                 .check(MAIN);
     }
 
-    @Test
-    void eachLayerKnowsOnlyThoseBelow() {
-        layeredArchitecture().consideringOnlyDependenciesInAnyPackage("io.redislock..")
-                .layer("metrics").definedBy("io.redislock.reactor.micrometer")
-                .layer("locks").definedBy("io.redislock.reactor")
-                .layer("Lettuce").definedBy("io.redislock.reactor.internal.lettuce")
-                .layer("port").definedBy("io.redislock.reactor.internal.store")
-                .layer("time").definedBy("io.redislock.reactor.internal.time")
-                .layer("core").definedBy("io.redislock", "io.redislock.internal..")
-                .whereLayer("metrics").mayNotBeAccessedByAnyLayer()
-                .whereLayer("locks").mayOnlyBeAccessedByLayers("metrics")
-                .whereLayer("Lettuce").mayOnlyBeAccessedByLayers("locks")
-                .whereLayer("port").mayOnlyBeAccessedByLayers("locks", "Lettuce")
-                .whereLayer("time").mayOnlyBeAccessedByLayers("locks", "Lettuce")
+    @ParameterizedTest
+    @CsvSource({
+        "waiting,            holding work store operator time",
+        "holding,            work store operator time",
+        "lettuce,            lettuce.connection lettuce.command store",
+        "lettuce.cluster,    lettuce.connection lettuce.command store operator time",
+        "lettuce.connection, lettuce.command store operator time",
+        "lettuce.command,    store",
+        "store.quorum,       store",
+        "store,", "operator,", "time,"})
+    void eachPackageKnowsOnlyThoseBelow(String name, String below) {
+        String[] allowed = Stream.of((below == null ? name : name + " " + below).split(" "))
+                .map(INTERNAL::concat).toArray(String[]::new);
+
+        noClasses().that().resideInAPackage(INTERNAL + name)
+                .should().dependOnClassesThat(resideInAPackage("io.redislock.reactor..")
+                        .and(DescribedPredicate.not(resideInAnyPackage(allowed))))
                 .check(MAIN);
+    }
+
+    @Test
+    void workKnowsOnlyThePublicHandle() {
+        noClasses().that().resideInAPackage(INTERNAL + "work")
+                .should().dependOnClassesThat().haveNameMatching(
+                        "io.redislock.reactor.(?!internal.work|RedisLock$|LockCallable$).*")
+                .check(MAIN);
+    }
+
+    @Test
+    void noPackageHasMoreThanTwentySourceFiles() throws IOException {
+        try (Stream<Path> files = Files.walk(Path.of("src", "main"))) {
+            assertThat(files.filter(Files::isRegularFile).collect(Collectors.groupingBy(
+                    file -> file.subpath(3, file.getNameCount() - 1), Collectors.counting())))
+                    .allSatisfy((folder, count) -> assertThat(count).as("%s", folder).isLessThanOrEqualTo(20));
+        }
     }
 
     /** The client is the user's, so the API names it. What decides about locks runs on any store. */
     @Test
     void onlyConnectingKnowsLettuce() {
-        noClasses().that().resideInAPackage("io.redislock.reactor")
-                .and().haveNameNotMatching(".*\\.(ReactiveRedisLocks|LocksBuilder|FencedWrites|DefaultFencedWrites"
-                        + "|Own\\w*Connections?|TokenRedraw)(\\$.*)?")
-                .should().dependOnClassesThat(resideInAnyPackage("io.lettuce..", "io.netty.."))
+        noClasses().that().resideInAPackage("io.redislock.reactor..")
+                .and().resideOutsideOfPackage(INTERNAL + "lettuce..")
+                .and().haveNameNotMatching(".*\\.(ReactiveRedisLocks|LocksBuilder|(Default)?FencedWrites)(\\$.*)?")
+                .should().dependOnClassesThat(resideInAnyPackage("io.lettuce..", "io.netty..", INTERNAL + "lettuce.."))
                 .check(MAIN);
     }
 
     @Test
     void optionalLibrariesAreKnownOnlyWhereTheyAreUsed() {
         noClasses().that().resideOutsideOfPackage("io.redislock.reactor.micrometer")
-                .should().dependOnClassesThat(resideInAPackage("io.micrometer.."))
+                .should().dependOnClassesThat(resideInAnyPackage("io.micrometer..", "..reactor.micrometer"))
                 .check(MAIN);
         noClasses().that(DescribedPredicate.not(KOTLIN))
                 .should().dependOnClassesThat(resideInAnyPackage("kotlin..", "kotlinx.."))
@@ -89,7 +116,7 @@ class ArchitectureTest {
     /** A native image keeps only what it is told of. Updaters of fields are found by the compiler of the image. */
     @Test
     void reflectionIsOnlyWhereNativeImagesAreToldOfIt() {
-        noClasses().that().doNotHaveFullyQualifiedName("io.redislock.reactor.internal.lettuce.HiddenField")
+        noClasses().that().doNotHaveFullyQualifiedName(INTERNAL + "lettuce.connection.HiddenField")
                 .should().dependOnClassesThat(resideInAPackage("java.lang.reflect"))
                 .orShould().callMethod(Class.class, "forName", String.class)
                 .check(MAIN);

@@ -1,9 +1,5 @@
 package io.redislock.reactor;
 
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.assertj.core.api.Assertions.catchThrowable;
-
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.cluster.RedisClusterClient;
@@ -13,8 +9,13 @@ import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
+import io.redislock.reactor.internal.holding.Closing;
+import io.redislock.reactor.internal.holding.HeldLease;
+import io.redislock.reactor.internal.holding.LockEnvironment;
+import io.redislock.reactor.internal.holding.OwnedKey;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Deadlines;
+import io.redislock.reactor.internal.waiting.LockTable;
 import java.lang.reflect.Proxy;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -33,6 +34,10 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.reactivestreams.Publisher;
 import reactor.core.publisher.Mono;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 /** Bad arguments are refused by the call itself, with an exception that names the argument and the value. */
 class ArgumentsTest {

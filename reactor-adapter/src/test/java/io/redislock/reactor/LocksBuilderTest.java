@@ -1,14 +1,14 @@
 package io.redislock.reactor;
 
-import java.time.Duration;
-
 import io.lettuce.core.ClientOptions;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.api.sync.RedisCommands;
 import io.lettuce.core.protocol.ProtocolVersion;
 import io.redislock.LockNotAcquiredException;
+import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
+import java.time.Duration;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;

@@ -1,5 +1,7 @@
 package io.redislock.reactor;
 
+import io.lettuce.core.LettuceVersion;
+import io.netty.util.Version;
 import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
@@ -7,9 +9,6 @@ import java.nio.charset.StandardCharsets;
 import java.util.Map;
 import java.util.Objects;
 import java.util.TreeMap;
-
-import io.lettuce.core.LettuceVersion;
-import io.netty.util.Version;
 import kotlin.KotlinVersion;
 import kotlinx.coroutines.Job;
 import org.junit.jupiter.api.Test;

@@ -1,12 +1,11 @@
 package io.redislock.reactor;
 
+import io.lettuce.core.RedisClient;
+import io.redislock.testsupport.RedisServer;
 import java.time.Duration;
 import java.util.List;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
-
-import io.lettuce.core.RedisClient;
-import io.redislock.testsupport.RedisServer;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 

@@ -1,9 +1,8 @@
 package io.redislock.reactor;
 
-import java.util.function.UnaryOperator;
-
 import io.lettuce.core.RedisClient;
 import io.redislock.testsupport.RedisServer;
+import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 

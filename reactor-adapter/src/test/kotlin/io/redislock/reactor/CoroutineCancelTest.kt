@@ -2,6 +2,7 @@ package io.redislock.reactor
 
 import io.lettuce.core.ClientOptions
 import io.redislock.LockOptions
+import io.redislock.reactor.support.LocksFixture
 import java.time.Duration
 import java.util.concurrent.atomic.AtomicBoolean
 import java.util.concurrent.atomic.AtomicInteger

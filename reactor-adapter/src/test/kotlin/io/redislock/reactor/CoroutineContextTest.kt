@@ -7,6 +7,9 @@ import io.micrometer.observation.contextpropagation.ObservationThreadLocalAccess
 import io.redislock.LockLostException
 import io.redislock.reactor.TracedLocks.TRACE
 import io.redislock.reactor.micrometer.ObservedLocks
+import io.redislock.reactor.observing.SeenTrace
+import io.redislock.reactor.observing.TracedLocks
+import io.redislock.reactor.support.LocksFixture
 import io.redislock.testsupport.Await
 import java.time.Duration
 import java.util.concurrent.CopyOnWriteArrayList

@@ -1,5 +1,6 @@
 package io.redislock.reactor
 
+import io.redislock.reactor.support.LocksFixture
 import java.time.Duration
 import java.util.concurrent.ThreadLocalRandom
 import java.util.concurrent.atomic.AtomicInteger

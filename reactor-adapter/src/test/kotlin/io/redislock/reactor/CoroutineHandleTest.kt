@@ -4,6 +4,7 @@ import io.lettuce.core.RedisURI
 import io.redislock.LockLoss
 import io.redislock.LockState
 import io.redislock.LockUnavailableException
+import io.redislock.reactor.support.LocksFixture
 import java.time.Duration
 import kotlinx.coroutines.async
 import kotlinx.coroutines.flow.toList

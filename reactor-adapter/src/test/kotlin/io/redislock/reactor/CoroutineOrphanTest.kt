@@ -2,6 +2,8 @@ package io.redislock.reactor
 
 import io.lettuce.core.RedisClient
 import io.redislock.LockOptions
+import io.redislock.reactor.support.CancelRounds
+import io.redislock.reactor.support.LocksFixture
 import io.redislock.testsupport.Await
 import io.redislock.testsupport.RedisServer
 import io.redislock.testsupport.Rounds

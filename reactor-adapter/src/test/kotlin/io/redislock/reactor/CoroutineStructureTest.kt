@@ -1,6 +1,7 @@
 package io.redislock.reactor
 
 import io.redislock.LockOptions
+import io.redislock.reactor.support.LocksFixture
 import java.time.Duration
 import java.util.concurrent.CopyOnWriteArrayList
 import kotlinx.coroutines.CancellationException

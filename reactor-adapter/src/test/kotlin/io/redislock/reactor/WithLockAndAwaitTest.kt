@@ -3,6 +3,7 @@ package io.redislock.reactor
 import io.redislock.LockNotAcquiredException
 import io.redislock.LockOptions
 import io.redislock.LockUnavailableException
+import io.redislock.reactor.support.LocksFixture
 import java.time.Duration
 import java.util.concurrent.atomic.AtomicInteger
 import org.assertj.core.api.Assertions.assertThat

@@ -1,11 +1,10 @@
 package io.redislock.reactor.micrometer;
 
+import io.micrometer.core.instrument.MeterRegistry;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.WeakHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
-
-import io.micrometer.core.instrument.MeterRegistry;
 
 /**
  * How many locks of one name are held now, and how many callers wait for one: the values of the gauges.

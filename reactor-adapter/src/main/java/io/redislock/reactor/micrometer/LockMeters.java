@@ -1,15 +1,14 @@
 package io.redislock.reactor.micrometer;
 
-import java.time.Duration;
-import java.util.EnumMap;
-import java.util.Locale;
-import java.util.Map;
-
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import io.redislock.LockLoss;
+import java.time.Duration;
+import java.util.EnumMap;
+import java.util.Locale;
+import java.util.Map;
 
 /** All meters of the locks of one name. They are looked up once, so that an event costs no more than its counting. */
 final class LockMeters {

@@ -1,14 +1,13 @@
 package io.redislock.reactor.micrometer;
 
-import java.time.Duration;
-import java.util.Objects;
-import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.ConcurrentMap;
-
 import io.micrometer.core.instrument.MeterRegistry;
 import io.redislock.LockListener;
 import io.redislock.LockLoss;
 import io.redislock.LockUnavailableException;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentMap;
 
 /**
  * Counts and times what happens to locks, in the meters of a registry. Give it to

@@ -1,14 +1,13 @@
 package io.redislock.reactor.micrometer;
 
-import java.time.Duration;
-import java.util.Optional;
-import java.util.OptionalLong;
-
 import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.LockState;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.work.WorkContext;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.OptionalLong;
 import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 

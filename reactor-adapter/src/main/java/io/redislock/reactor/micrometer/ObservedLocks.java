@@ -1,14 +1,13 @@
 package io.redislock.reactor.micrometer;
 
-import java.time.Duration;
-import java.util.Objects;
-
 import io.micrometer.observation.ObservationRegistry;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
 import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import java.time.Duration;
+import java.util.Objects;
 import reactor.core.publisher.Mono;
 
 /**

@@ -1,10 +1,9 @@
 package io.redislock.reactor.blockhound;
 
+import io.redislock.testsupport.Await;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.ReentrantLock;
-
-import io.redislock.testsupport.Await;
 import org.junit.jupiter.api.Test;
 import reactor.blockhound.BlockingOperationError;
 import reactor.core.publisher.Mono;

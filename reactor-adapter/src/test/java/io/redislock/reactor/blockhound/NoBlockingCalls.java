@@ -1,7 +1,6 @@
 package io.redislock.reactor.blockhound;
 
 import java.util.Queue;
-
 import org.junit.jupiter.api.extension.AfterAllCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 import reactor.blockhound.BlockHound;

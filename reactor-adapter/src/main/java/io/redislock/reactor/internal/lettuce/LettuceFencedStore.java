@@ -1,13 +1,15 @@
 package io.redislock.reactor.internal.lettuce;
 
-import java.time.Duration;
-import java.util.List;
-
 import io.redislock.internal.protocol.DestinationKey;
 import io.redislock.internal.protocol.FencedReply;
 import io.redislock.internal.protocol.LockScript;
+import io.redislock.reactor.internal.lettuce.command.StoreRequest;
+import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.StoreCall;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.LockStore;
+import java.time.Duration;
+import java.util.List;
 import reactor.core.publisher.Mono;
 
 /**

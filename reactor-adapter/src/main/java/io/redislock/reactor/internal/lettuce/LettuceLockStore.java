@@ -1,21 +1,25 @@
 package io.redislock.reactor.internal.lettuce;
 
-import java.time.Duration;
-import java.util.List;
-import java.util.Optional;
-import java.util.function.LongFunction;
-
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.LockScript;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.TakeReply;
+import io.redislock.reactor.internal.lettuce.command.StoreRequest;
+import io.redislock.reactor.internal.lettuce.connection.Acquiring;
+import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
+import io.redislock.reactor.internal.lettuce.connection.StoreCall;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.LongFunction;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 

@@ -1,8 +1,7 @@
 package io.redislock.reactor.internal.store;
 
-import java.time.Duration;
-
 import io.redislock.internal.protocol.AcquireReply;
+import java.time.Duration;
 
 /**
  * What the commands of a lease with a fencing token need in addition.

@@ -2,7 +2,6 @@ package io.redislock.reactor.internal.time;
 
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
-
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.scheduler.Scheduler;

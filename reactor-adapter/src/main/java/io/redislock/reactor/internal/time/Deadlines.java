@@ -5,7 +5,6 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
-
 import org.jspecify.annotations.Nullable;
 import reactor.core.scheduler.Schedulers;
 

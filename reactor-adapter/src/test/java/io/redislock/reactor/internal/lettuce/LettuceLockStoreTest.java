@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.lettuce;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.codec.StringCodec;
+import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.LockStoreContract;
 import io.redislock.testsupport.RedisServer;

@@ -1,14 +1,14 @@
 package io.redislock.reactor.internal.lettuce;
 
-import java.util.ArrayList;
-import java.util.List;
-
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.codec.StringCodec;
+import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.LockStoreContract;
-import io.redislock.reactor.internal.store.QuorumLockStore;
+import io.redislock.reactor.internal.store.quorum.QuorumLockStore;
 import io.redislock.testsupport.RedisServer;
+import java.util.ArrayList;
+import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import reactor.core.publisher.Mono;

@@ -1,9 +1,5 @@
 package io.redislock.reactor.internal.store;
 
-import java.security.SecureRandom;
-import java.time.Duration;
-import java.util.concurrent.atomic.AtomicInteger;
-
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
@@ -11,6 +7,9 @@ import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.TakeReply;
 import io.redislock.testsupport.Await;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Flux;

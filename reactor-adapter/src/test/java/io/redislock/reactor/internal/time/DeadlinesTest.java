@@ -1,5 +1,7 @@
 package io.redislock.reactor.internal.time;
 
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.Rounds;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -7,9 +9,6 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
-
-import io.redislock.testsupport.Await;
-import io.redislock.testsupport.Rounds;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import reactor.core.scheduler.Schedulers;

@@ -1,0 +1,207 @@
+package io.redislock.reactor.internal.holding;
+
+import io.redislock.LockLoss;
+import io.redislock.LockState;
+import io.redislock.internal.lease.Validity;
+import io.redislock.internal.protocol.OwnedReply;
+import io.redislock.reactor.internal.operator.SubscribedFirst;
+import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.store.Unavailable;
+import java.time.Duration;
+import java.util.Queue;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.publisher.Sinks;
+import reactor.util.concurrent.Queues;
+import reactor.util.context.ContextView;
+
+/**
+ * The extensions of one lease, by hand and by renewal. One is in flight at a time, and none is sent after the release.
+ * One thread at a time takes the next step, so what is sent has an order:
+ *
+ * <pre>
+ *   extend   -- sent -------- answered, next
+ *   extend      waits ------- sent -----------
+ *   release                             . the one in flight is given up, waiting ones emit false, release sent
+ * </pre>
+ */
+final class Extensions {
+
+    private final HeldLease held;
+    private final Queue<Extension> waiting = Queues.<Extension>unboundedMultiproducer().get();
+    private final AtomicInteger steps = new AtomicInteger();
+    private volatile @Nullable Extension inFlight;
+    private volatile @Nullable Runnable thenRelease;
+
+    Extensions(HeldLease held) {
+        this.held = held;
+    }
+
+    /**
+     * An extension, requested when the step is started. Its outcome is whether the lease is still held, or a
+     * {@link io.redislock.LockUnavailableException}.
+     *
+     * <p>A reply that comes after the timeout still counts while the lease is held, because the new deadline is counted
+     * from before the sending.
+     *
+     * @param awaitLateReply whether the outcome waits for such a late reply. A renewal must: it would only send another
+     *     copy, which queues up behind the first, and an overloaded server would answer none of them in time.
+     */
+    SubscribedFirst.Step<Boolean> extend(Duration expiry, Duration timeout, boolean awaitLateReply,
+            ContextView context) {
+        Extension extension = new Extension(expiry, timeout, awaitLateReply, context);
+        return new SubscribedFirst.Step<>(extension.outcome.asMono(), () -> {
+            waiting.add(extension);
+            step();
+        });
+    }
+
+    /** Gives up all extensions, then runs the release. No extension is sent after it. */
+    void stop(Runnable release) {
+        thenRelease = release;
+        step();
+    }
+
+    private void step() {
+        if (steps.getAndIncrement() != 0) {
+            return;
+        }
+        int done = 1;
+        do {
+            try {
+                next();
+            } catch (Throwable thrown) {
+                // A fatal error from a subscriber. The extensions that wait must go on all the same.
+                steps.set(0);
+                if (thenRelease != null || !waiting.isEmpty()) {
+                    step();
+                }
+                throw thrown;
+            }
+            done = steps.addAndGet(-done);
+        } while (done != 0);
+    }
+
+    private void next() {
+        Runnable release = thenRelease;
+        if (release != null) {
+            giveUpAll();
+            thenRelease = null;
+            release.run();
+        } else if (inFlight == null) {
+            Extension next = waiting.poll();
+            if (next != null) {
+                inFlight = next;
+                next.send();
+            }
+        }
+    }
+
+    private void giveUpAll() {
+        Extension current = inFlight;
+        if (current != null) {
+            current.giveUp();
+            inFlight = null; // a later extension finds the lease released
+        }
+        for (Extension next = waiting.poll(); next != null; next = waiting.poll()) {
+            next.outcome.tryEmitValue(false);
+        }
+    }
+
+    private final class Extension {
+
+        private final Duration expiry;
+        private final Duration timeout;
+        private final boolean awaitLateReply;
+        private final ContextView context;
+        private final Sinks.One<Boolean> outcome = Sinks.one();
+        private @Nullable Disposable call;
+
+        Extension(Duration expiry, Duration timeout, boolean awaitLateReply, ContextView context) {
+            this.expiry = expiry;
+            this.timeout = timeout;
+            this.awaitLateReply = awaitLateReply;
+            this.context = context;
+        }
+
+        void send() {
+            if (!held.lease().isHeld()) {
+                end(() -> outcome.tryEmitValue(false));
+                return;
+            }
+            Validity ifDone = Validity.ofCommandSentNow(held.environment().clock(), expiry);
+            StoreFailure unreachable = held.environment().store().unreachable(held.owned().key());
+            if (unreachable != null) {
+                failed(unreachable, ifDone);
+                return;
+            }
+            held.onExtending(expiry);
+            OwnedKey ours = held.owned();
+            call = held.environment().store()
+                    .prolong(ours.key(), ours.value(), expiry,
+                            held.environment().fencing(held.options(), expiry, held.fencingToken()), timeout)
+                    .contextWrite(context)
+                    .subscribe(answer -> end(() -> outcome.tryEmitValue(decide(answer.reply(), ifDone))),
+                            failure -> failed(failure, ifDone));
+        }
+
+        /** Cancels the call, so that nothing more is sent for it: the source of a missing script, for instance. */
+        void giveUp() {
+            if (call != null) {
+                call.dispose();
+            }
+            outcome.tryEmitValue(false);
+        }
+
+        private boolean decide(OwnedReply reply, Validity ifDone) {
+            switch (reply) {
+                case DONE -> {
+                    if (held.lease().extended(ifDone)) {
+                        held.onExtended();
+                        return true;
+                    }
+                    if (held.lease().state() == LockState.LOST) {
+                        held.releaseProlonged(expiry, context);
+                    }
+                    return false;
+                }
+                case ABSENT -> held.lease().lose(LockLoss.DELETED);
+                case OTHER -> held.lease().lose(LockLoss.TAKEN_OVER);
+            }
+            return false;
+        }
+
+        private void failed(Throwable failure, Validity ifDone) {
+            end(() -> {
+                held.onExtensionFailed(failure);
+                if (failure instanceof StoreFailure store && store.outcomeUnknown()) {
+                    if (!awaitLateReply) {
+                        fail(failure);
+                    }
+                    store.lateReply().subscribe(reply ->
+                            outcome.tryEmitValue(decide((OwnedReply) reply, ifDone)));
+                    store.over().subscribe(null, null, () -> fail(failure)); // if there was no reply
+                } else {
+                    fail(failure);
+                }
+            });
+        }
+
+        private void fail(Throwable failure) {
+            outcome.tryEmitError(failure instanceof StoreFailure
+                    ? Unavailable.unavailable(held.owned().key(), failure) : failure);
+        }
+
+        private void end(Runnable signal) {
+            try {
+                signal.run();
+            } finally {
+                if (inFlight == this) {
+                    inFlight = null;
+                }
+                step();
+            }
+        }
+    }
+}

@@ -1,0 +1,429 @@
+package io.redislock.reactor.internal.holding;
+
+import io.redislock.LockLoss;
+import io.redislock.LockOptions;
+import io.redislock.LockState;
+import io.redislock.internal.lease.Lease;
+import io.redislock.internal.lease.Validity;
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.operator.SubscribedFirst;
+import io.redislock.reactor.internal.time.Deadline;
+import io.redislock.reactor.internal.work.WorkScope;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLongFieldUpdater;
+import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
+import org.jspecify.annotations.Nullable;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
+import reactor.core.scheduler.Schedulers;
+import reactor.util.Logger;
+import reactor.util.Loggers;
+import reactor.util.context.Context;
+import reactor.util.context.ContextView;
+
+/**
+ * A lease that this process holds: its state, the timer of its deadline, its extensions, and its loss. How its holder
+ * releases it is in {@link HolderRelease}. The user's handle refers to it. It does not refer to the handle, so that a
+ * dropped handle can be noticed.
+ */
+public final class HeldLease extends Deadline {
+
+    /** Far beyond any deadline, and still countable. */
+    private static final Duration FOREVER = Duration.ofDays(10_000);
+
+    private static final Logger LOG = Loggers.getLogger("io.redislock.reactor.RedisLock");
+
+    private static final AtomicReferenceFieldUpdater<HeldLease, HolderRelease> RELEASE =
+            AtomicReferenceFieldUpdater.newUpdater(HeldLease.class, HolderRelease.class, "release");
+    private static final AtomicReferenceFieldUpdater<HeldLease, Extensions> EXTENSIONS =
+            AtomicReferenceFieldUpdater.newUpdater(HeldLease.class, Extensions.class, "extensions");
+    private static final AtomicReferenceFieldUpdater<HeldLease, OwnershipCheck> OWNERSHIP_CHECK =
+            AtomicReferenceFieldUpdater.newUpdater(HeldLease.class, OwnershipCheck.class, "ownershipCheck");
+    private static final AtomicReferenceFieldUpdater<HeldLease, String> SHOWN_VALUE =
+            AtomicReferenceFieldUpdater.newUpdater(HeldLease.class, String.class, "shownValue");
+    private static final AtomicLongFieldUpdater<HeldLease> KEY_END =
+            AtomicLongFieldUpdater.newUpdater(HeldLease.class, "keyEndNanos");
+
+    private final LockEnvironment environment;
+    private final OwnedKey owned;
+    private final Lease lease;
+    private final long fencingToken;
+    private final long startNanos;
+    /** When the server has deleted the key at the latest, by the local clock. */
+    private volatile long keyEndNanos;
+    private final Sinks.One<LockLoss> lost = Sinks.one();
+    private volatile @Nullable Renewal renewal;
+    /** That of the subscriber that acquired the lock, for commands without a subscriber. */
+    private volatile ContextView context = Context.empty();
+    private volatile boolean delivered;
+    private volatile boolean disarmed;
+    /** Whether closing waits for it. Guarded by this object's monitor. */
+    private boolean inUse = true;
+    private volatile @Nullable HolderRelease release;
+    private volatile @Nullable Extensions extensions;
+    private volatile @Nullable OwnershipCheck ownershipCheck;
+    private final @Nullable SharedLease shared;
+    /** What the holder was told as its owner value, or will be. */
+    private volatile @Nullable String shownValue;
+
+    /**
+     * @param fencingToken {@link io.redislock.internal.protocol.AcquireReply#NO_FENCING_TOKEN} when it has none
+     */
+    public HeldLease(LockEnvironment environment, OwnedKey owned, Validity validity, long fencingToken) {
+        this(environment, owned, validity, fencingToken, null);
+    }
+
+    private HeldLease(LockEnvironment environment, OwnedKey owned, Validity validity, long fencingToken,
+            @Nullable SharedLease shared) {
+        this.shared = shared;
+        this.environment = environment;
+        this.owned = owned;
+        this.fencingToken = fencingToken;
+        this.startNanos = environment.clock().nanoTime();
+        this.keyEndNanos = startNanos + options().expiry().toNanos();
+        this.lease = new Lease(environment.clock(), validity, this::onLoss);
+        environment.closing().leaseBegun();
+    }
+
+    /** Called once, before the subscriber gets the lock. */
+    public void begin(ContextView subscriber) {
+        context = subscriber;
+        arm();
+    }
+
+    /**
+     * Sets the timer that ends the lease at its deadline or at its maximum hold time, without asking Redis. An
+     * extension does not move the timer: it is set again when it fires.
+     */
+    private void arm() {
+        environment.deadlines().set(this, options().expiry(), remaining());
+        if (disarmed) {
+            unset(); // it was disarmed in between
+        }
+    }
+
+    @Override
+    protected void due() {
+        if (disarmed) {
+            return;
+        }
+        Duration holdLeft = holdLeft();
+        if (holdLeft.isNegative() || holdLeft.isZero()) {
+            lease.lose(LockLoss.MAX_HOLD_REACHED);
+        } else if (lease.isHeld()) {
+            arm();
+        }
+    }
+
+    /** What is left until the deadline or the end of the longest hold; zero when it is not held. */
+    public Duration remaining() {
+        Duration remaining = lease.remaining();
+        Duration holdLeft = holdLeft();
+        if (holdLeft.isNegative() || holdLeft.isZero()) {
+            lease.lose(LockLoss.MAX_HOLD_REACHED);
+            return Duration.ZERO;
+        }
+        return remaining.compareTo(holdLeft) < 0 ? remaining : holdLeft;
+    }
+
+    private Duration holdLeft() {
+        return options().maxHold().map(maxHold -> maxHold.minus(heldFor())).orElse(FOREVER);
+    }
+
+    /** The subscriber owns the handle now. */
+    public void onDelivered() {
+        delivered = true;
+    }
+
+    /** Renews the lease while the handle is reachable, if the options say so. */
+    public void renewWhileReachable(Object handle) {
+        if (options().maxHold().isEmpty()) {
+            return;
+        }
+        Renewal begun = new Renewal(this, handle, context);
+        renewal = begun;
+        begun.begin();
+        if (!lease.isHeld()) {
+            begun.stop(); // the lease ended in between, and found no renewal to stop
+        }
+    }
+
+    /** For commands without a subscriber. */
+    Context context() {
+        return Context.of(context);
+    }
+
+    public LockEnvironment environment() {
+        return environment;
+    }
+
+    public OwnedKey owned() {
+        return owned;
+    }
+
+    public LockOptions options() {
+        return owned.options();
+    }
+
+    public long fencingToken() {
+        return fencingToken;
+    }
+
+    public Lease lease() {
+        return lease;
+    }
+
+    /** How long it has been held, or was when it ended. */
+    public Duration heldFor() {
+        return Duration.ofNanos(environment.clock().nanoTime() - startNanos);
+    }
+
+    /** Emits the reason once lost; completes empty once released before that. */
+    public Mono<LockLoss> lost() {
+        return lost.asMono();
+    }
+
+    /** See {@link Extensions#extend}. */
+    public SubscribedFirst.Step<Boolean> extend(Duration expiry, Duration timeout, boolean patient,
+            ContextView context) {
+        Extensions own = extensions(); // first, so that a release at the same time finds it, or this finds the release
+        return lease.isHeld() ? own.extend(expiry, timeout, patient, context)
+                : new SubscribedFirst.Step<>(Mono.just(false), () -> { });
+    }
+
+    /** Gives up the extensions under way, if there are any, and then runs the release. */
+    void stopExtensions(Runnable release) {
+        Extensions running = extensions;
+        if (running == null) {
+            release.run();
+        } else {
+            running.stop(release);
+        }
+    }
+
+    /** The server extended the key after the lease was lost here: the key must be deleted. */
+    void releaseProlonged(Duration expiry, ContextView context) {
+        Release.inBackground(environment, owned, expiry, context).start();
+    }
+
+    /** Another client may have changed the key. */
+    public void keyChanged() {
+        OwnershipCheck existing = ownershipCheck;
+        if (existing != null) {
+            existing.keyChanged();
+        } else {
+            OWNERSHIP_CHECK.compareAndSet(this, null, new OwnershipCheck(this));
+            keyChanged();
+        }
+    }
+
+    /** An extension is about to be sent. The key may live that much longer, even if the reply is lost. */
+    void onExtending(Duration expiry) {
+        long until = environment.clock().nanoTime() + expiry.toNanos();
+        KEY_END.accumulateAndGet(this, until, (known, next) -> next - known > 0 ? next : known);
+    }
+
+    Duration keyMayLiveFor() {
+        Duration life = Duration.ofNanos(keyEndNanos - environment.clock().nanoTime());
+        return life.compareTo(options().expiry()) > 0 ? life : options().expiry();
+    }
+
+    /** The expiry was set by the owner value, and may be over before the timer fires. */
+    public void expirySet(Validity validity) {
+        if (lease.reset(validity)) {
+            Schedulers.parallel().schedule(lease::isHeld, lease.remaining().toNanos(), TimeUnit.NANOSECONDS);
+        }
+    }
+
+    void onExtended() {
+        environment.listener().extended(options().name(), key());
+    }
+
+    void onExtensionFailed(Throwable failure) {
+        if (lease.suspect()) {
+            LOG.warn("The lock {} is suspect: it could not be extended and ends in {} ms unless that succeeds: {}",
+                    WireText.shown(key()), lease.remaining().toMillis(), failure.getMessage());
+            environment.listener().suspect(options().name(), key());
+        }
+    }
+
+    /** What is left of {@link LockOptions#holdAtLeast}; nothing if no subscriber got the lock, so that no work ran. */
+    Duration leaveFor() {
+        return delivered ? options().holdAtLeast().minus(heldFor()) : Duration.ZERO;
+    }
+
+    /** The release, which the first subscriber starts. All get its outcome. */
+    public SubscribedFirst.Step<Release.Outcome> release(ContextView context) {
+        return new SubscribedFirst.Step<>(holderRelease().outcome(), () -> releaseNow(context));
+    }
+
+    /** Releases the lock, if that has not begun yet. */
+    public void releaseNow(ContextView context) {
+        holderRelease().begin(context);
+    }
+
+    /** The holder releases the lock, which is not held from here on. */
+    void end() {
+        lease.release();
+        stopTimers();
+        outOfUse();
+        if (lease.loss().isEmpty()) {
+            lost.tryEmitEmpty();
+        }
+    }
+
+    /**
+     * This lease as that of the next holder; {@code null} when that would differ from a lease of its own: when the
+     * key may change without the next holder, or when another than this holder may use its owner value.
+     */
+    public @Nullable HeldLease handOnTo(LockOptions next) {
+        SharedLease common = shared == null ? new SharedLease(environment, owned, startNanos) : shared;
+        boolean alike = !options().isFenced() && serves(options(), next)
+                && next.commandTimeout().equals(options().commandTimeout())
+                && common.mayBeHandedOn(lease.validity().remaining(environment.clock()))
+                && lease.loss().isEmpty() && lease.isBeforeDeadline() && leaveFor().toMillis() <= 0;
+        boolean untouched = !owned.copyMayFollow() && extensions == null && ownershipCheck == null;
+        if (!alike || !untouched || !SHOWN_VALUE.compareAndSet(this, null, environment.tokens().next().value())) {
+            return null;
+        }
+        return new HeldLease(environment, new OwnedKey(owned.key(), owned.value(), next, false),
+                lease.validity(), fencingToken, common);
+    }
+
+    /** Whether a lock that was acquired with some options has what others want. */
+    public static boolean serves(LockOptions acquired, LockOptions wanted) {
+        return wanted.expiry().equals(acquired.expiry()) && wanted.isFenced() == acquired.isFenced()
+                && wanted.maxHold().equals(acquired.maxHold())
+                && wanted.holdAtLeast().equals(acquired.holdAtLeast());
+    }
+
+    /** The owner value. A lease is not handed on once its holder has asked for it, and could release by it later. */
+    public String value() {
+        if (shared != null && shownValue == null) {
+            shared.valueShown();
+        }
+        SHOWN_VALUE.compareAndSet(this, null, owned.value());
+        return Objects.requireNonNull(shownValue);
+    }
+
+    /** What it shares with other holders; {@code null} while it was not handed on to this one. */
+    @Nullable SharedLease shared() {
+        return shared;
+    }
+
+    /** Another lease of this process holds the key now. */
+    public void takenOver() {
+        lease.lose(LockLoss.TAKEN_OVER);
+    }
+
+    /** The locks are closed: the loss is reported to the work under the lock, then the lock is released. */
+    public void close() {
+        if (!lease.lose(LockLoss.CLOSED) && !isWorkRunning()) {
+            releaseNow(context);
+        }
+    }
+
+    /** Such work releases the lock itself, once it has ended. */
+    private boolean isWorkRunning() {
+        WorkScope scope = WorkScope.ofAcquisition(context);
+        return scope != null && scope.isRunning();
+    }
+
+    private void outOfUse() {
+        synchronized (this) {
+            if (!inUse) {
+                return;
+            }
+            inUse = false;
+        }
+        environment.closing().leaseEnded();
+    }
+
+    /** The handle was dropped without a release. */
+    void onDropped() {
+        LOG.warn("The lock {} was dropped without a release after {} ms and is released now: use withLock or usingWhen",
+                WireText.shown(key()), heldFor().toMillis());
+        releaseNow(context);
+    }
+
+    /** Why the lock was lost, also when only the release found out. */
+    public Optional<LockLoss> loss() {
+        return lease.loss().or(() -> Optional.ofNullable(release).map(HolderRelease::foundLoss));
+    }
+
+    /** Called on the thread that finds the loss, which may be any caller's: so the loss is announced on another. */
+    private void onLoss(LockLoss reason) {
+        Duration heldFor = heldFor();
+        environment.closing().begin();
+        try {
+            Schedulers.parallel().schedule(() -> announce(reason, heldFor));
+        } catch (RejectedExecutionException shutDown) {
+            announce(reason, heldFor);
+        }
+    }
+
+    private void announce(LockLoss reason, Duration heldFor) {
+        stopTimers();
+        environment.events().lost(this);
+        reportLoss(reason, heldFor);
+        try {
+            lost.tryEmitValue(reason);
+        } finally {
+            if (!isWorkRunning()) {
+                if (reason == LockLoss.CLOSED) {
+                    releaseNow(context);
+                }
+                outOfUse();
+            }
+            environment.closing().end();
+        }
+    }
+
+    void reportLoss(LockLoss reason, Duration heldFor) {
+        logLoss(reason, heldFor);
+        environment.listener().lost(options().name(), key(), reason, heldFor);
+    }
+
+    void logLoss(LockLoss reason, Duration heldFor) {
+        LOG.warn("The lock {} was lost after {} ms: {}", WireText.shown(key()), heldFor.toMillis(), reason);
+    }
+
+    private void stopTimers() {
+        disarmed = true;
+        unset();
+        Renewal running = renewal;
+        if (running != null) {
+            running.stop();
+        }
+    }
+
+    private HolderRelease holderRelease() {
+        HolderRelease existing = release;
+        if (existing != null) {
+            return existing;
+        }
+        RELEASE.compareAndSet(this, null, new HolderRelease(this));
+        return holderRelease();
+    }
+
+    private Extensions extensions() {
+        Extensions existing = extensions;
+        if (existing != null) {
+            return existing;
+        }
+        EXTENSIONS.compareAndSet(this, null, new Extensions(this));
+        return extensions();
+    }
+
+    public String key() {
+        return owned.key().name();
+    }
+
+    public LockState state() {
+        return lease.state();
+    }
+}

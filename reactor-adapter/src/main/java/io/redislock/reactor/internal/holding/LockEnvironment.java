@@ -1,0 +1,53 @@
+package io.redislock.reactor.internal.holding;
+
+import io.redislock.LockListener;
+import io.redislock.LockOptions;
+import io.redislock.internal.lease.LeaseClock;
+import io.redislock.internal.protocol.OwnerTokens;
+import io.redislock.reactor.internal.store.Fencing;
+import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.time.Deadlines;
+import java.time.Duration;
+import org.jspecify.annotations.Nullable;
+import reactor.core.CoreSubscriber;
+import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Scheduler;
+
+/**
+ * What every lock of one {@code ReactiveRedisLocks} shares.
+ *
+ * @param scheduler where signals are delivered; {@code null} for the thread on which they arise
+ * @param listener never throws
+ * @param fencingRetention how long the last fencing token of a key is kept, at least
+ */
+public record LockEnvironment(LockStore store, OwnerTokens tokens, LeaseClock clock, @Nullable Scheduler scheduler,
+        LockListener listener, Duration fencingRetention, LeaseEvents events, Closing closing, Deadlines deadlines) {
+
+    /**
+     * Moves signals to the configured scheduler. Not for values that need an owner: see {@code MonoDiscardOnCancel}.
+     */
+    public <T> Mono<T> scheduled(Mono<T> signals) {
+        return scheduler == null ? signals : signals.publishOn(scheduler);
+    }
+
+    /**
+     * Sends a command. The thread may be that of another caller; with Reactor's automatic propagation it gets what this
+     * one's context says, so that the command belongs to the right trace.
+     */
+    public static <T> void send(Mono<T> command, CoreSubscriber<T> subscriber) {
+        command.contextWrite(same -> same).subscribe(subscriber);
+    }
+
+    /**
+     * What the commands of a lease need for its fencing token; {@code null} if it has none. The last token is kept for
+     * at least twice the longest time that the lease may last, so that it outlives the lease.
+     */
+    public @Nullable Fencing fencing(LockOptions options, Duration expiry, long token) {
+        if (!options.isFenced()) {
+            return null;
+        }
+        Duration longest = options.maxHold().filter(maxHold -> maxHold.compareTo(expiry) > 0).orElse(expiry);
+        Duration twice = longest.multipliedBy(2);
+        return new Fencing(token, twice.compareTo(fencingRetention) > 0 ? twice : fencingRetention);
+    }
+}

@@ -1,0 +1,86 @@
+package io.redislock.reactor.internal.holding;
+
+import io.redislock.LockLoss;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicInteger;
+import reactor.core.publisher.Mono;
+
+/**
+ * Checks whether the key of a lease still holds our value after the server has reported a change. There is one check at
+ * a time. When checks find no loss, the gaps between them grow up to the period of renewals, however many changes the
+ * server reports.
+ */
+final class OwnershipCheck {
+
+    private static final Duration FIRST_GAP = Duration.ofMillis(50);
+    /** After this many gaps without a change, the next check is made at once again. */
+    private static final int QUIET_GAPS = 10;
+    private static final int SHARE_OF_EXPIRY = 3;
+
+    private final HeldLease held;
+    private final Duration longestGap;
+    /** Changes that no check has covered yet. */
+    private final AtomicInteger changes = new AtomicInteger();
+    private Duration gap = Duration.ZERO;
+    private long lastNanos;
+
+    OwnershipCheck(HeldLease held) {
+        this.held = held;
+        this.longestGap = held.options().expiry().dividedBy(SHARE_OF_EXPIRY);
+        this.lastNanos = now();
+    }
+
+    void keyChanged() {
+        if (changes.getAndIncrement() == 0) {
+            if (now() - lastNanos > QUIET_GAPS * gap.toNanos()) {
+                gap = Duration.ZERO;
+            }
+            checkAfterGap();
+        }
+    }
+
+    private void checkAfterGap() {
+        Duration wait = gap.minusNanos(now() - lastNanos);
+        if (wait.isNegative() || wait.isZero()) {
+            check();
+        } else {
+            Mono.delay(wait).subscribe(tick -> check());
+        }
+    }
+
+    private void check() {
+        if (!held.lease().isHeld()) {
+            return; // the count stays above zero, so this was the last check
+        }
+        int seen = changes.get();
+        lastNanos = now();
+        held.environment().store().query(held.owned().key(), held.options().commandTimeout())
+                .subscribe(answer -> decide(answer.reply(), seen), failure -> checkAgain(), null, held.context());
+    }
+
+    private void decide(Optional<String> value, int seen) {
+        LockLoss loss = Release.Outcome.of(held.owned().whose(value), false).loss();
+        if (loss != null) {
+            held.lease().lose(loss);
+        } else if (changes.addAndGet(-seen) != 0) {
+            checkAgain();
+        } else {
+            growGap();
+        }
+    }
+
+    private void checkAgain() {
+        growGap();
+        checkAfterGap();
+    }
+
+    private void growGap() {
+        Duration longer = gap.isZero() ? FIRST_GAP : gap.multipliedBy(2);
+        gap = longer.compareTo(longestGap) < 0 ? longer : longestGap;
+    }
+
+    private long now() {
+        return held.environment().clock().nanoTime();
+    }
+}

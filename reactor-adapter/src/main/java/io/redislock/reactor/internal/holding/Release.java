@@ -1,0 +1,254 @@
+package io.redislock.reactor.internal.holding;
+
+import io.redislock.LockLoss;
+import io.redislock.LockOptions;
+import io.redislock.internal.protocol.OwnedReply;
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.operator.Backoff;
+import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.StoreFailure;
+import java.time.Duration;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import org.reactivestreams.Subscription;
+import reactor.core.CoreSubscriber;
+import reactor.core.scheduler.Schedulers;
+import reactor.util.Logger;
+import reactor.util.Loggers;
+import reactor.util.context.Context;
+import reactor.util.context.ContextView;
+
+/**
+ * One release of a key, repeated until Redis answers or the key has expired anyway. It deletes the key only if that
+ * holds the owner value, so one release too many does no harm. It cannot be cancelled, and closing waits for it. A key
+ * that others must not get yet is not deleted: its expiry is set to the time that is left.
+ *
+ * <pre>
+ *   sent ---- answered                                        outcome
+ *   sent ---- no answer -- again -- one timeout -- answered   outcome UNANSWERED, the release goes on
+ *   sent ---- no answer -- again ---- again ... key expired   given up
+ * </pre>
+ *
+ * When a copy of the acquisition may still be under way on an old socket, the release is sent once more a little later:
+ * such a copy was seen to run after the first release.
+ */
+public final class Release implements CoreSubscriber<Answer<OwnedReply>> {
+
+    /** What is known about the key after a release. */
+    public enum Outcome {
+
+        /** The server deleted the key for us, or set its expiry. */
+        DELETED(null),
+        /** The key was certainly gone before. */
+        ABSENT(LockLoss.DELETED),
+        /** The key was certainly another owner's before. */
+        OTHER(LockLoss.TAKEN_OVER),
+        /** The key does not hold our value, but a copy of the release may have deleted it. */
+        UNCONFIRMED(null),
+        /** There was no answer in time. */
+        UNANSWERED(null);
+
+        private final @Nullable LockLoss loss;
+
+        Outcome(@Nullable LockLoss loss) {
+            this.loss = loss;
+        }
+
+        /** The loss that it proves, if the deadline has not passed; {@code null} if it proves none. */
+        @Nullable LockLoss loss() {
+            return loss;
+        }
+
+        static Outcome of(OwnedReply reply, boolean copyMayHaveRun) {
+            if (reply == OwnedReply.DONE) {
+                return DELETED;
+            }
+            return copyMayHaveRun ? UNCONFIRMED : reply == OwnedReply.ABSENT ? ABSENT : OTHER;
+        }
+    }
+
+    /** A server soon reads what is left on an old socket, unless it is paused. */
+    static final Duration ONCE_MORE_AFTER = Duration.ofMillis(500);
+
+    private static final LockOptions REPEATED = LockOptions.defaults()
+            .retry(Long.MAX_VALUE, Duration.ofMillis(50)).maxRetryDelay(Duration.ofSeconds(1));
+
+    private static final Logger LOG = Loggers.getLogger("io.redislock.reactor.Release");
+
+    private static final AtomicIntegerFieldUpdater<Release> REPORTED =
+            AtomicIntegerFieldUpdater.newUpdater(Release.class, "reported");
+    private static final AtomicIntegerFieldUpdater<Release> ENDED =
+            AtomicIntegerFieldUpdater.newUpdater(Release.class, "ended");
+
+    private final LockEnvironment environment;
+    private final OwnedKey owned;
+    private final Duration keyLife;
+    private final Duration leaveFor;
+    private final Context context;
+    private final boolean awaited;
+    private final Consumer<Outcome> onOutcome;
+    private final long startNanos;
+    private volatile int reported;
+    private volatile int ended;
+    private long retries;
+    private boolean earlierMayHaveRun;
+
+    private Release(LockEnvironment environment, OwnedKey owned, Duration keyLife, Duration leaveFor,
+            ContextView context, boolean awaited, Consumer<Outcome> onOutcome) {
+        this.environment = environment;
+        this.owned = owned;
+        this.keyLife = keyLife;
+        this.leaveFor = leaveFor;
+        this.context = Context.of(context);
+        this.awaited = awaited;
+        this.onOutcome = onOutcome;
+        this.startNanos = environment.clock().nanoTime();
+        environment.closing().begin();
+    }
+
+    /**
+     * A release whose outcome is awaited, for one command timeout at most.
+     *
+     * @param keyLife how long the key may live from now on: the limit for trying
+     * @param leaveFor if positive, the key is not deleted, but left to expire after this time from now on
+     * @param context what the commands see
+     * @param onOutcome called once
+     */
+    static Release awaited(LockEnvironment environment, OwnedKey owned, Duration keyLife, Duration leaveFor,
+            ContextView context, Consumer<Outcome> onOutcome) {
+        return new Release(environment, owned, keyLife, leaveFor, context, true, onOutcome);
+    }
+
+    /** A release whose outcome is not awaited. If it is given up, that is logged and reported to the listener. */
+    public static Release inBackground(LockEnvironment environment, OwnedKey owned, Duration keyLife,
+            ContextView context) {
+        return new Release(environment, owned, keyLife, Duration.ZERO, context, false, outcome -> {
+            if (outcome == Outcome.UNANSWERED) {
+                LOG.warn("The lock {} could not be released and is left to its expiry",
+                        WireText.shown(owned.key().name()));
+                environment.listener().releaseFailed(owned.options().name(), owned.key().name());
+            }
+        });
+    }
+
+    public void start() {
+        if (ended != 0) {
+            return;
+        }
+        StoreFailure unreachable = environment.store().unreachable(owned.key());
+        if (unreachable != null) { // Lettuce would keep each command until it is connected again
+            if (awaited) {
+                report(Outcome.UNANSWERED); // the caller need not wait for what is tried in vain
+            }
+            onError(unreachable);
+            return;
+        }
+        Duration timeout = owned.options().commandTimeout();
+        Duration left = leaveFor.minus(elapsed());
+        LockEnvironment.send(left.toMillis() > 0 ? environment.store().extend(owned.key(), owned.value(), left, timeout)
+                : environment.store().release(owned.key(), owned.value(), timeout), this);
+    }
+
+    @Override
+    public Context currentContext() {
+        return context;
+    }
+
+    @Override
+    public void onSubscribe(Subscription subscription) {
+        subscription.request(Long.MAX_VALUE);
+    }
+
+    @Override
+    public void onNext(Answer<OwnedReply> answer) {
+        if (!ENDED.compareAndSet(this, 0, 1)) {
+            return; // another copy was answered before
+        }
+        environment.events().releaseAnswered(owned.key().onTheWire());
+        if (owned.copyMayFollow()) {
+            onceMore();
+        }
+        end(Outcome.of(answer.reply(), answer.resent() || earlierMayHaveRun));
+    }
+
+    @Override
+    public void onError(Throwable failure) {
+        if (!(failure instanceof StoreFailure unanswered) || isOver()) {
+            giveUp();
+            return;
+        }
+        earlierMayHaveRun |= unanswered.outcomeUnknown();
+        // Else a server that is slower than the timeout would get copy after copy.
+        unanswered.lateReply().subscribe(late -> onNext(new Answer<>((OwnedReply) late, true)));
+        if (retries == 0) {
+            limitTheWait();
+        }
+        if (!schedule(this::start, Backoff.delay(REPEATED, retries++))) {
+            giveUp();
+        }
+    }
+
+    @Override
+    public void onComplete() {
+        // after the answer
+    }
+
+    private boolean isOver() {
+        return environment.closing().isOver() || elapsed().compareTo(keyLife) >= 0;
+    }
+
+    /** The first try ends no later than its timeout, so no timer is needed before it has failed. */
+    private void limitTheWait() {
+        if (awaited) {
+            Duration left = owned.options().commandTimeout().minus(elapsed());
+            if (left.isNegative() || left.isZero() || !schedule(() -> report(Outcome.UNANSWERED), left)) {
+                report(Outcome.UNANSWERED);
+            }
+        }
+    }
+
+    /** The outcome of this second release is ignored: the first one was answered. */
+    private void onceMore() {
+        Release again = new Release(environment, owned.withoutCopy(), owned.options().expiry(),
+                leaveFor.minus(elapsed()), context, false, outcome -> { });
+        if (!schedule(again::start, ONCE_MORE_AFTER)) {
+            again.giveUp();
+        }
+    }
+
+    private void giveUp() {
+        if (!ENDED.compareAndSet(this, 0, 1)) {
+            return;
+        }
+        environment.events().changed(owned.key().onTheWire());
+        end(Outcome.UNANSWERED);
+    }
+
+    private void end(Outcome outcome) {
+        report(outcome);
+        environment.closing().end();
+    }
+
+    private void report(Outcome outcome) {
+        if (REPORTED.compareAndSet(this, 0, 1)) {
+            onOutcome.accept(outcome);
+        }
+    }
+
+    private Duration elapsed() {
+        return Duration.ofNanos(environment.clock().nanoTime() - startNanos);
+    }
+
+    /** Returns false when there are no timers any more. */
+    private static boolean schedule(Runnable task, Duration in) {
+        try {
+            Schedulers.parallel().schedule(task, in.toNanos(), TimeUnit.NANOSECONDS);
+            return true;
+        } catch (RejectedExecutionException shutDown) {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,53 @@
+package io.redislock.reactor.internal.lettuce.command;
+
+import io.lettuce.core.codec.StringCodec;
+import io.lettuce.core.output.CommandOutput;
+import io.lettuce.core.output.IntegerOutput;
+import java.nio.ByteBuffer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What SET .. NX GET and the PTTL after it answer, as the acquire script says it. No command can come between the two
+ * parts of a script, but one of another client can come between these:
+ * <pre>
+ *   SET              PTTL        means
+ *   nil, or ours     any but -2  acquired
+ *   another value    any but -2  busy
+ *   any              -2          deleted in between: busy, for no time
+ * </pre>
+ */
+final class AcquireOutput extends CommandOutput<String, String, Long> {
+
+    private static final long ACQUIRED = -3;
+    private static final long NO_EXPIRY = -1;
+    private static final long ABSENT = -2;
+
+    private final String token;
+    private final CommandOutput<String, String, Long> remaining = new IntegerOutput<>(StringCodec.UTF8);
+    private boolean acquired;
+
+    AcquireOutput(String token) {
+        super(StringCodec.UTF8, null);
+        this.token = token;
+    }
+
+    /** For the answer to PTTL. */
+    CommandOutput<String, String, Long> remaining() {
+        return remaining;
+    }
+
+    /** @param holder the value that the key had; {@code null} when it was absent */
+    @Override
+    public void set(@Nullable ByteBuffer holder) {
+        acquired = holder == null || token.equals(codec.decodeValue(holder));
+    }
+
+    @Override
+    public Long get() {
+        Long left = remaining.get(); // null after an error: the slot moved away in between
+        if (left != null && left == ABSENT) {
+            return 0L;
+        }
+        return acquired ? ACQUIRED : left == null ? NO_EXPIRY : left;
+    }
+}

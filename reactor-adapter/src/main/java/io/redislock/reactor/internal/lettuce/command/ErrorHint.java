@@ -1,0 +1,40 @@
+package io.redislock.reactor.internal.lettuce.command;
+
+/** What to do about an error that Redis answers, where the error alone does not say it. */
+public final class ErrorHint {
+
+    private ErrorHint() {
+    }
+
+    /** A sentence to append to the error, or nothing. */
+    public static String forReply(String error) {
+        if (error.contains("WRONGTYPE")) {
+            return ". The key, or the one that keeps its fencing token, holds something other than a lock: choose "
+                    + "another key, or a key prefix";
+        }
+        if (error.contains("last fencing token")) {
+            return ". It is kept in the key \"redislock:minted..\" or \"redislock:accepted..\" that contains this one, "
+                    + "and another application has written it";
+        }
+        if (error.contains("client|tracking")) {
+            return ". Grant +client|tracking to have that reported: see ACL SETUSER";
+        }
+        // Redis 6.2 says the second for a command inside a script.
+        if (error.startsWith("NOPERM") || error.contains("can't run this command")) {
+            return (error.startsWith("NOPERM") ? "" : " (NOPERM)")
+                    + ". Locks need EVALSHA, EVAL, GET, SET, PTTL, PEXPIRE and DEL on their keys; with fencing tokens "
+                    + "also TIME and EXISTS, and the keys redislock:minted* and redislock:accepted*; FencedWrites also the "
+                    + "keys that it writes: see ACL SETUSER";
+        }
+        if (error.startsWith("MOVED ") || error.startsWith("ASK ")) {
+            return ". This server belongs to a Redis Cluster: make the locks with a RedisClusterClient";
+        }
+        if (error.startsWith("ERR unknown command")) {
+            return ". Locks need Lua scripts, which this server does not run";
+        }
+        if (error.contains("READONLY ")) {
+            return ". The connection leads to a replica: connect to the master, or through Sentinel";
+        }
+        return "";
+    }
+}

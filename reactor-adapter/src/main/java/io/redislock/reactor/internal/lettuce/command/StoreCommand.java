@@ -1,0 +1,316 @@
+package io.redislock.reactor.internal.lettuce.command;
+
+import io.lettuce.core.codec.StringCodec;
+import io.lettuce.core.output.CommandOutput;
+import io.lettuce.core.output.StatusOutput;
+import io.lettuce.core.protocol.Command;
+import io.lettuce.core.protocol.CommandArgs;
+import io.lettuce.core.protocol.CommandType;
+import io.lettuce.core.protocol.CompleteableCommand;
+import io.lettuce.core.protocol.ProtocolKeyword;
+import io.lettuce.core.protocol.RedisCommand;
+import io.lettuce.core.protocol.TracedCommand;
+import io.lettuce.core.tracing.TraceContext;
+import io.netty.buffer.ByteBuf;
+import java.util.List;
+import java.util.Objects;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
+import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * A Lettuce command that counts how often it was written, and that can be withdrawn for certain before that.
+ *
+ * <p>Lettuce's own {@code cancel} does not distinguish the two: a command that was written is only marked locally, and
+ * the server runs it. And Lettuce writes a command again after a reconnect, without reporting it. Both are noticed in
+ * {@link #encode}, which is called for every write.
+ *
+ * <pre>
+ *   writes:   0 ----encode----> 1 ----encode again----> 2 ...
+ *             |
+ *             +---withdraw----> -1 : Lettuce drops it when its turn comes.
+ * </pre>
+ *
+ * <p>One gap is left: Lettuce checks whether a command is done a few instructions before it encodes it, on its event
+ * loop, while a withdrawal comes from a timer's thread. A command withdrawn in between is written all the same, because
+ * leaving it out then would shift every later reply by one. It counts as written from then on. Its listener is told so,
+ * and of its reply; if the connection breaks before that, Lettuce forgets the command.
+ */
+public final class StoreCommand<R> extends Command<String, String, R> implements CompleteableCommand<R> {
+
+    /** Called at the end of a command, on the event loop, or on the caller's thread when nothing could be sent. */
+    public interface Listener<R> {
+
+        /** Called at most once; also after a failure, if only the client's own timeout had ended the command. */
+        void onReply(StoreCommand<R> command);
+
+        /** Called at most once, and never after a reply. */
+        void onFailure(StoreCommand<R> command, Throwable failure);
+
+        /** The command was written although it had ended. What is sent from now on runs after it. */
+        default void onWrittenLate() {
+        }
+
+        /** The trace that the command belongs to; {@code null} when the client traces nothing. */
+        default @Nullable TraceContext trace() {
+            return null;
+        }
+    }
+
+    private static final int WITHDRAWN = -1;
+
+    private static final int OPEN = 0;
+    private static final int FAILED = 1;
+    private static final int REPLIED = 2;
+
+    @SuppressWarnings("rawtypes")
+    private static final AtomicIntegerFieldUpdater<StoreCommand> WRITES =
+            AtomicIntegerFieldUpdater.newUpdater(StoreCommand.class, "writes");
+
+    @SuppressWarnings("rawtypes")
+    private static final AtomicIntegerFieldUpdater<StoreCommand> ENDED =
+            AtomicIntegerFieldUpdater.newUpdater(StoreCommand.class, "ended");
+
+    @SuppressWarnings("rawtypes")
+    private static final AtomicReferenceFieldUpdater<StoreCommand, BiConsumer> ON_END =
+            AtomicReferenceFieldUpdater.newUpdater(StoreCommand.class, BiConsumer.class, "onEnd");
+
+    private static final BiConsumer<Object, Throwable> OVER = (result, failure) -> { };
+
+    @SuppressWarnings("rawtypes")
+    private static final AtomicIntegerFieldUpdater<StoreCommand> SENDING =
+            AtomicIntegerFieldUpdater.newUpdater(StoreCommand.class, "sending");
+
+    private static final int NOT_BEGUN = 0;
+    private static final int BEGUN = 1;
+    private static final int GONE = 2;
+
+    private final Listener<R> listener;
+    private volatile int sending;
+    private boolean asksFirst;
+    private boolean followsMove;
+    private @Nullable Sender outbox;
+    private @Nullable StoreCommand<?> second;
+    private volatile int writes;
+    private volatile int ended;
+    /** Lettuce's callbacks for the end of the command; {@link #OVER} once they have run. */
+    private volatile @Nullable BiConsumer<? super R, Throwable> onEnd;
+
+    StoreCommand(ProtocolKeyword type, CommandOutput<String, String, R> output, CommandArgs<String, String> args,
+            Listener<R> listener) {
+        super(type, output, args);
+        this.listener = listener;
+    }
+
+    /** Lets a node of a Cluster run this although the slot is still being moved to it. */
+    public void askFirst() {
+        asksFirst = true;
+    }
+
+    public boolean asksFirst() {
+        return asksFirst;
+    }
+
+    /** It is sent because another node of a Cluster has answered that the slot has moved. */
+    public void followMove() {
+        followsMove = true;
+    }
+
+    public boolean followsMove() {
+        return followsMove;
+    }
+
+    /** Makes this a copy that goes to the same server. */
+    public StoreCommand<R> like(StoreCommand<?> other) {
+        asksFirst = other.asksFirst;
+        return this;
+    }
+
+    /**
+     * Sends a second command directly after this one, which ends when both are answered, or one of them fails.
+     *
+     * @param type of a command that only reads: it is sent even if this one is withdrawn at the last moment
+     */
+    <S> StoreCommand<R> followedBy(ProtocolKeyword type, CommandOutput<String, String, S> output,
+            CommandArgs<String, String> args) {
+        second = new StoreCommand<>(type, output, args, new Listener<>() {
+
+            @Override
+            public void onReply(StoreCommand<S> command) {
+                answered();
+            }
+
+            @Override
+            public void onFailure(StoreCommand<S> command, Throwable failure) {
+                completeExceptionally(failure);
+            }
+
+            @Override
+            public @Nullable TraceContext trace() {
+                return listener.trace();
+            }
+        });
+        return this;
+    }
+
+    /**
+     * Whether the replies belong together. They do not when the connection broke between them, or when the client's
+     * replay filter has dropped one of the two: other clients may have changed the key in between.
+     */
+    public boolean isWhole() {
+        return second == null || isDone() && second.timesWritten() == timesWritten();
+    }
+
+    /** Adds what Lettuce is given: all that is sent, each with the trace if there is one. */
+    public void addTo(List<RedisCommand<String, String, ?>> batch) {
+        add(this, batch);
+        if (second != null) {
+            add(second, batch);
+        }
+    }
+
+    private void add(RedisCommand<String, String, ?> part, List<RedisCommand<String, String, ?>> batch) {
+        if (asksFirst) {
+            batch.add(new Command<>(CommandType.ASKING, new StatusOutput<>(StringCodec.UTF8)));
+        }
+        TraceContext trace = listener.trace();
+        batch.add(trace == null ? part : new TracedCommand<>(part, trace));
+    }
+
+    /** Called before the outbox sends the command. Returns false when the command has ended already. */
+    public boolean begin(Sender by) {
+        outbox = by;
+        return SENDING.compareAndSet(this, NOT_BEGUN, BEGUN);
+    }
+
+    /** Whether it was given to this outbox. */
+    public boolean isIn(Sender which) {
+        return outbox == which;
+    }
+
+    /** The connection that it was sent on. */
+    public Sender sender() {
+        return Objects.requireNonNull(outbox, "sent");
+    }
+
+    /** Whether the answer cannot be read, because the thread that reads it is busy with something else. */
+    public boolean isEventLoopBlocked() {
+        return outbox != null && outbox.isBlocked();
+    }
+
+    public int timesWritten() {
+        return Math.max(0, writes);
+    }
+
+    /** Withdraws the command if it was not written yet. Returns whether that succeeded. */
+    public boolean withdraw() {
+        if (WRITES.compareAndSet(this, 0, WITHDRAWN)) {
+            super.cancel();
+            if (second != null) {
+                second.withdraw();
+            }
+            runOnEnd();
+            return true;
+        }
+        return false;
+    }
+
+    @Override
+    public void onComplete(Consumer<? super R> action) {
+        onComplete((result, failure) -> action.accept(result));
+    }
+
+    /**
+     * Lettuce registers callbacks that end the command's timeout and its tracing span. If they did not run, every
+     * command would stay in memory until its timeout, a minute by default.
+     */
+    @Override
+    public void onComplete(BiConsumer<? super R, Throwable> action) {
+        for (;;) {
+            BiConsumer<? super R, Throwable> before = onEnd;
+            if (before == OVER) {
+                action.accept(result(), exception);
+                return;
+            }
+            BiConsumer<? super R, Throwable> both = before == null ? action : (result, failure) -> {
+                before.accept(result, failure);
+                action.accept(result, failure);
+            };
+            if (ON_END.compareAndSet(this, before, both)) {
+                return;
+            }
+        }
+    }
+
+    @SuppressWarnings("unchecked")
+    private void runOnEnd() {
+        if (SENDING.getAndSet(this, GONE) == BEGUN && outbox != null) {
+            outbox.ended();
+        }
+        BiConsumer<? super R, Throwable> actions = ON_END.getAndSet(this, OVER);
+        if (actions != null && actions != OVER) {
+            actions.accept(result(), exception);
+        }
+    }
+
+    private @Nullable R result() {
+        return exception == null && getOutput() != null ? getOutput().get() : null;
+    }
+
+    @Override
+    public void encode(ByteBuf buf) {
+        WRITES.updateAndGet(this, written -> written == WITHDRAWN ? 1 : written + 1);
+        if (outbox != null) {
+            outbox.encoding();
+        }
+        super.encode(buf);
+        if (isDone() && outbox != null) {
+            outbox.afterwards(false, listener::onWrittenLate);
+        }
+    }
+
+    @Override
+    public void complete() {
+        super.complete();
+        if (second == null || second.isDone()) { // withdrawn, while this was written at the last moment
+            answered();
+        }
+    }
+
+    private void answered() {
+        runOnEnd();
+        if (writes != WITHDRAWN && ENDED.getAndSet(this, REPLIED) != REPLIED) {
+            listener.onReply(this);
+        }
+    }
+
+    @Override
+    public boolean completeExceptionally(Throwable failure) {
+        // Not by super, which would write the message into the output, where a reply may still arrive.
+        exception = failure;
+        status = ST_COMPLETED;
+        runOnEnd();
+        if (fails()) {
+            listener.onFailure(this, failure);
+        }
+        return true;
+    }
+
+    /** Lettuce cancels commands that it will no longer send, for instance when the connection is closed. */
+    @Override
+    public void cancel() {
+        super.cancel();
+        runOnEnd();
+        if (fails()) {
+            listener.onFailure(this, new CancellationException("The connection was closed"));
+        }
+    }
+
+    /** Whether to report the failure. That of a withdrawn command is not reported. */
+    private boolean fails() {
+        return writes != WITHDRAWN && ENDED.compareAndSet(this, OPEN, FAILED);
+    }
+}

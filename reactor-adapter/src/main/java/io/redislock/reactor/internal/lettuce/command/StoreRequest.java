@@ -1,0 +1,189 @@
+package io.redislock.reactor.internal.lettuce.command;
+
+import io.lettuce.core.codec.StringCodec;
+import io.lettuce.core.output.CommandOutput;
+import io.lettuce.core.output.IntegerOutput;
+import io.lettuce.core.output.StatusOutput;
+import io.lettuce.core.protocol.CommandArgs;
+import io.lettuce.core.protocol.CommandType;
+import io.redislock.internal.protocol.LockScript;
+import java.nio.ByteBuffer;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What to send. Makes a new command each time, because a command can be used only once.
+ *
+ * @param <R> what the client decodes
+ */
+public abstract class StoreRequest<R> {
+
+    private static final List<String> NONE = List.of();
+    /** Of what is sent to one server in particular. */
+    private static final String NO_KEY = "";
+
+    private final String key;
+
+    private StoreRequest(String key) {
+        this.key = key;
+    }
+
+    /** The key that decides which server it is for. */
+    public final String key() {
+        return key;
+    }
+
+    public static StoreRequest<Long> script(LockScript script, String key, String[] values) {
+        return new Script(script, key, NONE, values);
+    }
+
+    /** A script that also uses companions of the key. */
+    public static StoreRequest<Long> script(LockScript script, String key, List<String> companions, String[] values) {
+        return new Script(script, key, companions, values);
+    }
+
+    /** Takes the key for the token as the acquire script does, for a fraction of the server's time. */
+    public static StoreRequest<Long> acquire(String key, String token, String expiryMillis) {
+        return new Acquisition(key, token, expiryMillis);
+    }
+
+    public static StoreRequest<Optional<String>> get(String key) {
+        return new Plain<>(CommandType.GET, key, ValueIfPresent::new, () -> args().addKey(key));
+    }
+
+    /** Asks the server to report changes of the keys that this connection reads, see {@link Tracking}. */
+    public static StoreRequest<String> tracking() {
+        return new Plain<>(CommandType.CLIENT, NO_KEY, () -> new StatusOutput<>(StringCodec.UTF8),
+                () -> args().add("TRACKING").add("ON").add("NOLOOP"));
+    }
+
+    /** Asks for an answer only. */
+    public static StoreRequest<String> ping() {
+        return ping(NO_KEY);
+    }
+
+    /** Asks the server that has this key for an answer only. */
+    public static StoreRequest<String> ping(String key) {
+        return new Plain<>(CommandType.PING, key, () -> new StatusOutput<>(StringCodec.UTF8), StoreRequest::args);
+    }
+
+    /** A plain command, or EVALSHA. */
+    public abstract StoreCommand<R> command(StoreCommand.Listener<R> listener);
+
+    /** The same in words that the server knows, after an error that says that it does not; else {@code null}. */
+    public @Nullable StoreCommand<R> reworded(StoreCommand<R> refused, String error,
+            StoreCommand.Listener<R> listener) {
+        return null;
+    }
+
+    private static CommandArgs<String, String> args() {
+        return new CommandArgs<>(StringCodec.UTF8);
+    }
+
+    /** What GET answers. */
+    private static final class ValueIfPresent extends CommandOutput<String, String, Optional<String>> {
+
+        ValueIfPresent() {
+            super(StringCodec.UTF8, Optional.empty());
+        }
+
+        @Override
+        public void set(@Nullable ByteBuffer value) {
+            output = Optional.ofNullable(value).map(codec::decodeValue);
+        }
+    }
+
+    private static final class Plain<R> extends StoreRequest<R> {
+
+        private final CommandType type;
+        private final Supplier<CommandOutput<String, String, R>> output;
+        private final Supplier<CommandArgs<String, String>> args;
+
+        Plain(CommandType type, String key, Supplier<CommandOutput<String, String, R>> output,
+                Supplier<CommandArgs<String, String>> args) {
+            super(key);
+            this.type = type;
+            this.output = output;
+            this.args = args;
+        }
+
+        @Override
+        public StoreCommand<R> command(StoreCommand.Listener<R> listener) {
+            return new StoreCommand<>(type, output.get(), args.get(), listener);
+        }
+    }
+
+    private static final class Script extends StoreRequest<Long> {
+
+        private final LockScript script;
+        private final List<String> companions;
+        private final String[] values;
+
+        Script(LockScript script, String key, List<String> companions, String[] values) {
+            super(key);
+            this.script = script;
+            this.companions = companions;
+            this.values = values;
+        }
+
+        @Override
+        public StoreCommand<Long> command(StoreCommand.Listener<Long> listener) {
+            return command(CommandType.EVALSHA, script.sha1(), listener);
+        }
+
+        @Override
+        public @Nullable StoreCommand<Long> reworded(StoreCommand<Long> refused, String error,
+                StoreCommand.Listener<Long> listener) {
+            return error.startsWith("NOSCRIPT")
+                    ? command(CommandType.EVAL, script.source(), listener) : null;
+        }
+
+        private StoreCommand<Long> command(CommandType type, String text, StoreCommand.Listener<Long> listener) {
+            return new StoreCommand<>(type, new IntegerOutput<>(StringCodec.UTF8),
+                    args().add(text).add(1 + companions.size()).addKey(key()).addKeys(companions).addValues(values),
+                    listener);
+        }
+    }
+
+    /** SET .. NX GET, which Redis knows since 7.0, and PTTL; or the script. */
+    private static final class Acquisition extends StoreRequest<Long> {
+
+        /** Out of memory, or unable to save to disk: SET is refused even if the key exists, the script then says so. */
+        private static final List<String> NO_WRITES = List.of("OOM ", "MISCONF ");
+
+        private final String token;
+        private final String expiryMillis;
+        private final Script script;
+
+        Acquisition(String key, String token, String expiryMillis) {
+            super(key);
+            this.token = token;
+            this.expiryMillis = expiryMillis;
+            this.script = new Script(LockScript.ACQUIRE, key, NONE, new String[] {token, expiryMillis});
+        }
+
+        @Override
+        public StoreCommand<Long> command(StoreCommand.Listener<Long> listener) {
+            AcquireOutput output = new AcquireOutput(token);
+            CommandArgs<String, String> set = args().addKey(key()).addValue(token).add("NX").add("GET").add("PX")
+                    .add(expiryMillis);
+            return new StoreCommand<>(CommandType.SET, output, set, listener)
+                    .followedBy(CommandType.PTTL, output.remaining(), args().addKey(key()));
+        }
+
+        @Override
+        public @Nullable StoreCommand<Long> reworded(StoreCommand<Long> refused, String error,
+                StoreCommand.Listener<Long> listener) {
+            boolean unknown = error.startsWith("ERR ");
+            if (refused.getType() != CommandType.SET || !unknown && NO_WRITES.stream().noneMatch(error::startsWith)) {
+                return script.reworded(refused, error, listener);
+            }
+            if (unknown) {
+                refused.sender().acquireByScript();
+            }
+            return script.command(listener);
+        }
+    }
+}

@@ -1,0 +1,102 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import java.time.Duration;
+import java.util.concurrent.ThreadLocalRandom;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.publisher.Mono;
+import reactor.util.Logger;
+import reactor.util.Loggers;
+
+/** Tries to connect, at random intervals, until it is ended. */
+final class ConnectionSearch {
+
+    private static final Duration SHORTEST_PAUSE = Duration.ofMillis(250);
+    /** Random, so that the processes that a failover has cut off do not come back together. */
+    private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
+    /** A try at a server that accepts connections and does not answer takes longer than a pause. */
+    private static final int TRIES_AT_ONCE = 4;
+
+    private static final Logger LOG = Loggers.getLogger(ConnectionSearch.class);
+
+    private final Mono<?> attempt;
+    private volatile @Nullable Disposable running;
+    private volatile @Nullable String reason;
+    private volatile @Nullable String failure;
+
+    /** @param attempt connects once; ends this when that has succeeded */
+    ConnectionSearch(Mono<?> attempt) {
+        this.attempt = attempt;
+    }
+
+    /** @param firstPause before the first try */
+    synchronized void begin(String why, Duration firstPause) {
+        if (running != null) {
+            return;
+        }
+        reason = why;
+        running = Mono.defer(() -> Mono.delay(pause()))
+                .repeat()
+                .startWith(0L)
+                .delaySubscription(firstPause)
+                .onBackpressureDrop()
+                .flatMap(tick -> attempt.doOnError(this::failed).onErrorComplete().then(), TRIES_AT_ONCE)
+                .subscribe();
+    }
+
+    private static Duration pause() {
+        return Duration.ofMillis(
+                ThreadLocalRandom.current().nextLong(SHORTEST_PAUSE.toMillis(), LONGEST_PAUSE.toMillis()));
+    }
+
+    private synchronized void failed(Throwable cause) {
+        if (running == null) {
+            return;
+        }
+        Throwable root = cause;
+        while (root.getCause() != null) {
+            root = root.getCause();
+        }
+        String message = "Redis cannot be reached: " + cause.getMessage()
+                + (root == cause ? "" : ": " + root.getMessage());
+        if (failure == null) {
+            LOG.warn(message);
+        }
+        failure = message;
+    }
+
+    /** Redis can be reached. Returns false when there was no search. */
+    synchronized boolean succeeded() {
+        if (failure != null) {
+            LOG.info("Redis can be reached again");
+        }
+        return end();
+    }
+
+    /** Returns false when there was no search. */
+    synchronized boolean end() {
+        Disposable ended = running;
+        running = null;
+        reason = null;
+        failure = null;
+        if (ended == null) {
+            return false;
+        }
+        ended.dispose();
+        return true;
+    }
+
+    boolean isOn() {
+        return running != null;
+    }
+
+    /** Why it began; {@code null} when there is none. */
+    @Nullable String reason() {
+        return reason;
+    }
+
+    /** What the last try has said; {@code null} when none has failed since the search began, or there is none. */
+    @Nullable String failure() {
+        return failure;
+    }
+}

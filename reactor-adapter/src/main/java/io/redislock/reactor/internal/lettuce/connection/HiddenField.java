@@ -1,0 +1,42 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.cluster.RedisClusterClient;
+import io.lettuce.core.protocol.DefaultEndpoint;
+import java.lang.reflect.Field;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What Lettuce has no accessor for. These are all fields that the library reads by reflection: a native image keeps
+ * only those that are named in {@code reflect-config.json}.
+ */
+public enum HiddenField {
+
+    SERVER_URI(RedisClient.class, "redisURI"),
+    CLUSTER_URIS(RedisClusterClient.class, "initialUris"),
+    CHANNEL(DefaultEndpoint.class, "channel");
+
+    final Class<?> type;
+    final String field;
+
+    HiddenField(Class<?> type, String field) {
+        this.type = type;
+        this.field = field;
+    }
+
+    /**
+     * The value of the field.
+     *
+     * @param what the value, and what to do without it, for the message
+     * @throws IllegalStateException when this version of Lettuce has no such field
+     */
+    public @Nullable Object of(Object owner, String what) {
+        try {
+            Field known = type.getDeclaredField(field);
+            known.setAccessible(true);
+            return known.get(owner);
+        } catch (ReflectiveOperationException | RuntimeException changed) {
+            throw new IllegalStateException("This version of Lettuce hides " + what, changed);
+        }
+    }
+}

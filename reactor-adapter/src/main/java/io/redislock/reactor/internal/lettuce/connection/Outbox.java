@@ -1,0 +1,276 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.protocol.RedisCommand;
+import io.lettuce.core.tracing.TraceContext;
+import io.lettuce.core.tracing.TraceContextProvider;
+import io.lettuce.core.tracing.Tracing;
+import io.netty.util.concurrent.EventExecutor;
+import io.netty.util.internal.ThreadExecutorMap;
+import io.redislock.reactor.internal.lettuce.command.Sender;
+import io.redislock.reactor.internal.lettuce.command.StoreCommand;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
+import reactor.core.publisher.Mono;
+import reactor.util.context.ContextView;
+
+/**
+ * Sends many commands in one write, and a single one at once.
+ *
+ * <p>Lettuce flushes each command by itself, and a system call for each is most of what a busy connection costs. One
+ * flush for each turn of the event loop is too few: the server idles during the turn. So commands are sent as soon as
+ * the unsent ones are half of those in flight, and otherwise at the end of the turn:
+ * <pre>
+ *   in flight      1    sent at once
+ *                 16    eight at a time, or at the end of the turn
+ *                512    256 at a time, or at the end of the turn
+ * </pre>
+ *
+ * <p>Lettuce gets all commands on the event loop of the connection, in the order in which they came, so none can
+ * overtake another. No command is left behind: adding one either finds a pending task that will send it, or creates
+ * that task.
+ *
+ * <p>The event loop is known from the encoding of a command, and changes with each reconnect. Until it is known, and
+ * where the client bounds its queues, Lettuce gets each command by itself.
+ */
+public final class Outbox implements Sender {
+
+    /** Tried at 1 to 512 in flight: a quarter has less throughput at 16, an eighth two thirds of it. */
+    private static final int SHARE = 2;
+
+    private static final int NONE = 0;
+    /** There is a task that will send all unsent commands. */
+    private static final int PENDING = 1;
+    /** A thread is adding several commands, and will then create the task. */
+    private static final int RESERVED = 2;
+
+    private final PrimaryConnection primary;
+    private final @Nullable StatefulRedisConnection<String, String> connection;
+    private final boolean oneByOne;
+    private final Queue<StoreCommand<?>> unsent = new ConcurrentLinkedQueue<>();
+    private final AtomicInteger unsentCount = new AtomicInteger();
+    private final AtomicInteger inFlight = new AtomicInteger();
+    private final AtomicInteger pending = new AtomicInteger(NONE);
+    private volatile @Nullable Thread reservedFor;
+    private final Runnable send = this::send;
+    private volatile @Nullable EventExecutor eventLoop;
+    private volatile boolean loopRan = true;
+    /** Whether more commands are about to follow. Used on the event loop only. */
+    private boolean held;
+
+    /** @param connection {@code null} when there is none yet: commands fail as if it were broken */
+    Outbox(PrimaryConnection primary, @Nullable StatefulRedisConnection<String, String> connection) {
+        this.primary = primary;
+        this.connection = connection;
+        // A full queue refuses a batch as a whole, even if some of its commands would fit.
+        this.oneByOne = connection != null && connection.getOptions().getRequestQueueSize() != Integer.MAX_VALUE;
+    }
+
+    PrimaryConnection primary() {
+        return primary;
+    }
+
+    @Override
+    public void acquireByScript() {
+        primary.acquire(Acquiring.SCRIPT);
+    }
+
+    public @Nullable StatefulRedisConnection<String, String> connection() {
+        return connection;
+    }
+
+    /**
+     * The trace that the commands of a subscriber belong to, as Lettuce's own reactive commands find it; {@code null}
+     * when the client traces nothing.
+     */
+    @SuppressWarnings("deprecation") // what replaces these two is too new
+    @Nullable TraceContext trace(ContextView subscriber) {
+        Tracing tracing = connection == null ? Tracing.disabled() : connection.getResources().tracing();
+        return !tracing.isEnabled() ? null : Tracing.getContext()
+                .switchIfEmpty(Mono.fromSupplier(tracing::initialTraceContextProvider))
+                .flatMap(TraceContextProvider::getTraceContextLater)
+                .contextWrite(subscriber)
+                .toFuture().getNow(TraceContext.EMPTY); // it only looks into the context
+    }
+
+    /** Sends a command, unless it has ended already. The command gets any failure. */
+    void add(StoreCommand<?> command) {
+        if (!command.begin(this)) {
+            return;
+        }
+        inFlight.incrementAndGet();
+        EventExecutor loop = eventLoop;
+        if (loop == null || oneByOne) {
+            dispatch(command);
+            return;
+        }
+        unsent.add(command);
+        unsentCount.incrementAndGet();
+        if (loop.inEventLoop()) {
+            if (!held) {
+                sendIfMany(loop);
+            }
+        } else {
+            sendLater(loop);
+        }
+    }
+
+    private void sendIfMany(EventExecutor loop) {
+        if (unsentCount.get() * SHARE >= inFlight.get()) {
+            send();
+        } else {
+            sendLater(loop);
+        }
+    }
+
+    /** Runs something that sends several commands, which are written together. */
+    public void together(Runnable sending) {
+        EventExecutor loop = eventLoop;
+        if (loop == null || oneByOne) {
+            sending.run();
+        } else if (loop.inEventLoop()) {
+            if (held) {
+                sending.run();
+                return;
+            }
+            held = true;
+            try {
+                sending.run();
+            } finally {
+                held = false;
+                sendIfMany(loop);
+            }
+        } else {
+            togetherOffTheLoop(loop, sending);
+        }
+    }
+
+    private void togetherOffTheLoop(EventExecutor loop, Runnable sending) {
+        boolean reserved = pending.compareAndSet(NONE, RESERVED); // so that the first command is not sent alone
+        if (reserved) {
+            reservedFor = Thread.currentThread();
+        }
+        try {
+            sending.run();
+        } finally {
+            if (reserved) {
+                reservedFor = null;
+                sendLater(loop);
+            }
+        }
+    }
+
+    @Override
+    public void encoding() {
+        EventExecutor here = ThreadExecutorMap.currentExecutor();
+        if (here != null && here != eventLoop) {
+            eventLoop = here;
+        }
+    }
+
+    /** Begins to find out whether the event loop is blocked. */
+    void checkLoop() {
+        EventExecutor loop = eventLoop;
+        if (loop != null && !loop.isShuttingDown()) {
+            loopRan = false;
+            loop.execute(() -> loopRan = true);
+        }
+    }
+
+    @Override
+    public boolean isBlocked() {
+        return !loopRan;
+    }
+
+    int inFlight() {
+        return inFlight.get();
+    }
+
+    @Override
+    public void ended() {
+        inFlight.decrementAndGet();
+    }
+
+    /** A reservation delays only the commands of the thread that has it. */
+    private void sendLater(EventExecutor loop) {
+        if (pending.compareAndSet(NONE, PENDING)
+                || reservedFor != Thread.currentThread() && pending.compareAndSet(RESERVED, PENDING)) {
+            execute(loop, send);
+        }
+    }
+
+    private static void execute(EventExecutor loop, Runnable task) {
+        try {
+            loop.execute(task);
+        } catch (RejectedExecutionException shutDown) {
+            task.run(); // Lettuce fails the commands that can no longer be sent
+        }
+    }
+
+    @Override
+    public boolean afterwards(boolean fromAnyThread, Runnable task) {
+        EventExecutor here = ThreadExecutorMap.currentExecutor();
+        EventExecutor loop = eventLoop;
+        if (loop == null || here == null && !fromAnyThread) {
+            return false;
+        }
+        try {
+            if (here == null || here == loop) {
+                loop.execute(task);
+            } else {
+                here.execute(() -> execute(loop, task));
+            }
+            return true;
+        } catch (RejectedExecutionException shutDown) {
+            return false;
+        }
+    }
+
+    private void send() {
+        pending.set(NONE);
+        EventExecutor loop = eventLoop;
+        if (loop != null && !loop.inEventLoop() && !loop.isShuttingDown()) {
+            sendLater(loop); // the connection has another event loop since a reconnect
+            return;
+        }
+        StoreCommand<?> next = unsent.poll();
+        if (next == null) {
+            return;
+        }
+        List<RedisCommand<String, String, ?>> batch = new ArrayList<>();
+        int taken = 0;
+        for (; next != null; next = unsent.poll()) {
+            taken++;
+            if (!next.isDone()) {
+                next.addTo(batch);
+            }
+        }
+        unsentCount.addAndGet(-taken);
+        dispatch(batch);
+    }
+
+    private void dispatch(StoreCommand<?> command) {
+        List<RedisCommand<String, String, ?>> alone = new ArrayList<>();
+        command.addTo(alone);
+        dispatch(alone);
+    }
+
+    private void dispatch(List<RedisCommand<String, String, ?>> batch) {
+        try {
+            if (connection == null) {
+                batch.forEach(command -> command.completeExceptionally(primary.notConnected()));
+            } else if (batch.size() == 1) {
+                connection.dispatch(batch.get(0));
+            } else if (!batch.isEmpty()) {
+                connection.dispatch(batch);
+            }
+        } catch (RuntimeException refused) {
+            batch.forEach(command -> command.completeExceptionally(refused));
+        }
+    }
+}

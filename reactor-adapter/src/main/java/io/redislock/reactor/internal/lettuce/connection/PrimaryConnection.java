@@ -1,0 +1,365 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import io.lettuce.core.ClientOptions;
+import io.lettuce.core.RedisChannelHandler;
+import io.lettuce.core.RedisConnectionStateListener;
+import io.lettuce.core.RedisException;
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.redislock.reactor.internal.lettuce.command.ErrorHint;
+import io.redislock.reactor.internal.lettuce.command.StoreCommand;
+import io.redislock.reactor.internal.store.KeyWatcher;
+import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.Deadlines;
+import java.io.IOException;
+import java.net.SocketAddress;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
+import java.util.function.Consumer;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Schedulers;
+
+/**
+ * The connection to the server that accepts writes. Lettuce reconnects it when it breaks, at growing intervals. That is
+ * not enough when a server falls silent without a sign, is demoted, or has another address now. So further connections
+ * are tried, and the first that leads to a primary replaces this one:
+ *
+ * <pre>
+ *              no answer in time, disconnected, writes refused              a try has failed
+ *   SERVING ---------------------------------------------------> SEARCHING ------------------> UNREACHABLE
+ *      ^                                                            |                               |
+ *      +---- answers after all, reconnected, or replaced -----------+-------------------------------+
+ * </pre>
+ *
+ * <p>What the old connection has not answered is sent again on the new one, as Lettuce does after a reconnect.
+ */
+public final class PrimaryConnection extends Connections implements RedisConnectionStateListener {
+
+    /** Long enough for a slow command of another client; a search that was not necessary ends with the next answer. */
+    private static final Duration SILENCE = Duration.ofMillis(500);
+    /** Lettuce reconnects at once where that is possible, and a slow server may still answer. */
+    private static final Duration FIRST_PAUSE = Duration.ofMillis(250);
+    private static final String NO_CONNECTION = "there is no connection";
+    static final String BLOCKED = "the event loop of the connection is blocked, perhaps by work under a lock";
+
+    private static final AtomicIntegerFieldUpdater<PrimaryConnection> CHECKING =
+            AtomicIntegerFieldUpdater.newUpdater(PrimaryConnection.class, "checking");
+
+    private final Mono<StatefulRedisConnection<String, String>> another;
+    private final ConnectionSearch search;
+    private final Deadlines timeouts = new Deadlines(System::nanoTime);
+    /** To be sent when a server accepts them, unless they are withdrawn before. */
+    private final Queue<StoreCommand<?>> parked = new ConcurrentLinkedQueue<>();
+    /** Only where the client may drop commands. */
+    private final @Nullable DroppedCommands dropped;
+    private volatile Outbox outbox;
+    /** Whether something was read since the last check. */
+    private volatile boolean heard;
+    private volatile int checking;
+    private volatile @Nullable Tracking tracking;
+    /** Only a replacement helps: this server answers, but accepts no writes. */
+    private boolean refusing;
+    private volatile boolean closed;
+    private volatile Acquiring acquiring = Acquiring.FIRST;
+
+    /**
+     * @param connection used and closed by this alone
+     * @param another opens a further connection that leads to a primary, or fails; a cancelled one is closed
+     */
+    public PrimaryConnection(StatefulRedisConnection<String, String> connection,
+            Mono<StatefulRedisConnection<String, String>> another) {
+        this(another, connection.getOptions());
+        outbox = new Outbox(this, connection);
+        connection.addListener(this);
+    }
+
+    /** Is connected when the first command is sent. */
+    public PrimaryConnection(Mono<StatefulRedisConnection<String, String>> another, ClientOptions options) {
+        this.another = another;
+        this.search = new ConnectionSearch(Mono.defer(this::tryAnother));
+        this.dropped = options.getReplayFilter() == ClientOptions.DEFAULT_REPLAY_FILTER
+                ? null : new DroppedCommands(this);
+        this.outbox = new Outbox(this, null);
+    }
+
+    /** The connection that a command was sent on. */
+    public static PrimaryConnection of(StoreCommand<?> sent) {
+        return ((Outbox) sent.sender()).primary();
+    }
+
+    @Override
+    public PrimaryConnection to(String key) {
+        return this;
+    }
+
+    @Override
+    public @Nullable Consumer<StoreCommand<?>> redirection(String key, StoreCommand<?> refused, String error) {
+        return null;
+    }
+
+    @Override
+    public void watch(KeyWatcher watcher) {
+        track(watcher, key -> true);
+    }
+
+    /** Lets the server report changes of keys, of which it has these. To be called once. */
+    public void track(KeyWatcher watcher, Predicate<String> keys) {
+        Tracking made = new Tracking(this, watcher, keys);
+        tracking = made;
+        StatefulRedisConnection<String, String> present = outbox.connection();
+        if (present != null) {
+            made.connected(present);
+        }
+    }
+
+    /** Whether the server reports changes of the keys that are read from now on. */
+    public boolean isWatched() {
+        Tracking present = tracking;
+        return present != null && present.isWatching();
+    }
+
+    public Acquiring acquiring() {
+        return acquiring;
+    }
+
+    public void acquire(Acquiring from) {
+        acquiring = from;
+    }
+
+    public Outbox outbox() {
+        return outbox;
+    }
+
+    /** The timeouts of the commands that are sent here. */
+    Deadlines timeouts() {
+        return timeouts;
+    }
+
+    public boolean isConnected() {
+        StatefulRedisConnection<String, String> present = outbox.connection();
+        return present != null && present.isOpen() && !search.isOn();
+    }
+
+    /** Whether a command waits for this server while its slot is being moved here. */
+    public boolean isAskedFirst() {
+        return parked.stream().anyMatch(command -> command.asksFirst() && !command.isDone());
+    }
+
+    /** Why no primary can be reached; {@code null} when none was searched for in vain. */
+    public @Nullable StoreFailure unreachable() {
+        String reason = search.failure();
+        return reason == null ? null : StoreFailure.withoutEffect(reason, null);
+    }
+
+    /** Why a command is not sent, as a clause. */
+    String obstacle() {
+        String reason = search.reason();
+        return reason != null ? reason : BLOCKED;
+    }
+
+    // ---- what is seen of the server -------------------------------------------------------------------------------
+
+    /** Sends a command. Until all are answered, something must be read in each {@link #SILENCE}. */
+    public void send(StoreCommand<?> command) {
+        if (dropped != null) {
+            dropped.add(command);
+        }
+        outbox.add(command);
+        checkSoon();
+    }
+
+    private void checkSoon() {
+        if (checking == 0 && CHECKING.compareAndSet(this, 0, 1)) {
+            heard = false;
+            Schedulers.parallel().schedule(this::check, SILENCE.toMillis(), TimeUnit.MILLISECONDS);
+        }
+    }
+
+    private void check() {
+        boolean silent = !heard;
+        boolean blocked = outbox.isBlocked();
+        outbox.checkLoop();
+        checking = 0;
+        if (outbox.inFlight() > 0 && !closed) {
+            if (silent) {
+                search(blocked ? BLOCKED : "Redis does not answer");
+            }
+            checkSoon();
+        }
+    }
+
+    void answered(StoreCommand<?> command) {
+        if (!heard) {
+            heard = true;
+        }
+        if (search.isOn()) {
+            answeredInASearch(command);
+        }
+    }
+
+    private void answeredInASearch(StoreCommand<?> command) {
+        synchronized (this) {
+            if (refusing || !command.isIn(outbox)) {
+                return;
+            }
+            found();
+        }
+        sendParked();
+    }
+
+    /** Lettuce has failed a command because its connection broke. Another copy is sent on the next. */
+    void broken(StoreCommand<?> command, StoreCommand<?> again) {
+        park(command, again, false, NO_CONNECTION);
+    }
+
+    /** The server accepts no writes. Another copy is sent when one does, unless it is withdrawn before. */
+    void refused(StoreCommand<?> command, StoreCommand<?> again, String error) {
+        park(command, again, true, "Redis refuses writes: " + error + ErrorHint.forReply(error));
+    }
+
+    private void park(StoreCommand<?> command, StoreCommand<?> again, boolean refused, String reason) {
+        synchronized (this) {
+            if (command.isIn(outbox)) {
+                parked.add(again);
+                refusing |= refused;
+                search(reason);
+                return;
+            }
+        }
+        send(again); // the connection was replaced since
+    }
+
+    @Override
+    public void onRedisDisconnected(RedisChannelHandler<?, ?> connection) {
+        if (connection == outbox.connection()) { // else it was replaced
+            tell(Tracking::disconnected);
+            search(NO_CONNECTION);
+        }
+    }
+
+    @Override
+    public void onRedisConnected(RedisChannelHandler<?, ?> connection, SocketAddress address) {
+        if (connection == outbox.connection()) {
+            serves();
+        }
+    }
+
+    private void tell(Consumer<Tracking> event) {
+        Tracking told = tracking;
+        if (told != null) {
+            event.accept(told);
+        }
+    }
+
+    // ---- the search for another connection ------------------------------------------------------------------------
+
+    private void search(String reason) {
+        if (!isOver()) {
+            search.begin(reason, outbox.connection() == null ? Duration.ZERO : FIRST_PAUSE);
+        }
+    }
+
+    private Mono<?> tryAnother() {
+        if (isOver()) {
+            search.end();
+            return Mono.empty();
+        }
+        return another.doOnNext(this::replace);
+    }
+
+    /**
+     * Whether no further connection is of use: this was closed, or the client was shut down before. A client that was
+     * shut down either fails to connect, with errors in the log, or opens a connection that it does not close.
+     */
+    private boolean isOver() {
+        return closed || outbox.connection() instanceof RedisChannelHandler<?, ?> handler && handler.isClosed();
+    }
+
+    private synchronized void found() {
+        refusing = false;
+        search.succeeded();
+    }
+
+    /** Uses this connection if another than the present one is needed, else closes it. */
+    public void replace(StatefulRedisConnection<String, String> made) {
+        StatefulRedisConnection<String, String> old;
+        synchronized (this) {
+            old = outbox.connection();
+            if (isOver() || !search.succeeded() && old != null) {
+                made.closeAsync();
+                return;
+            }
+            made.addListener(this);
+            outbox = new Outbox(this, made);
+        }
+        serves();
+        drop(old);
+    }
+
+    /** What the connection has not answered is sent again. */
+    private void drop(@Nullable StatefulRedisConnection<String, String> old) {
+        if (old != null) {
+            old.removeListener(this);
+            AbruptClose.close(old);
+        }
+    }
+
+    /** Another server has the keys of this one. What is unanswered goes there, and a later command connects again. */
+    public void disconnect() {
+        StatefulRedisConnection<String, String> old;
+        synchronized (this) {
+            search.end();
+            refusing = false;
+            old = outbox.connection();
+            outbox = new Outbox(this, null);
+        }
+        drop(old);
+        sendParked();
+    }
+
+    /** Why a command fails while there is no connection. All but an {@link IOException} is final. */
+    Throwable notConnected() {
+        return closed ? new RedisException("The connection was closed") : new IOException(NO_CONNECTION);
+    }
+
+    /** There is a connection that may lead to a primary, a new one or the old one again. */
+    private void serves() {
+        found();
+        acquiring = Acquiring.FIRST;
+        tell(to -> to.connected(Objects.requireNonNull(outbox.connection())));
+        if (dropped != null) {
+            dropped.connected();
+        }
+        sendParked();
+    }
+
+    private void sendParked() {
+        for (int left = parked.size(); left > 0; left--) { // one that fails may be parked again
+            StoreCommand<?> next = parked.poll();
+            if (next != null) {
+                send(next);
+            }
+        }
+    }
+
+    @Override
+    public Mono<Void> close() {
+        return Mono.defer(() -> {
+            StatefulRedisConnection<String, String> last;
+            synchronized (this) {
+                closed = true;
+                search.end();
+                last = outbox.connection();
+            }
+            return last == null ? Mono.empty() : Mono.fromFuture(last.closeAsync(), true);
+        }).doOnTerminate(() -> {
+            sendParked(); // they fail
+            timeouts.close();
+        });
+    }
+}

@@ -1,0 +1,130 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import io.lettuce.core.RedisCommandExecutionException;
+import io.lettuce.core.StatefulRedisConnectionImpl;
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.api.push.PushListener;
+import io.lettuce.core.api.push.PushMessage;
+import io.lettuce.core.codec.StringCodec;
+import io.lettuce.core.protocol.ProtocolVersion;
+import io.redislock.reactor.internal.lettuce.command.StoreRequest;
+import io.redislock.reactor.internal.store.KeyWatcher;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Predicate;
+import reactor.core.scheduler.Schedulers;
+import reactor.util.Logger;
+import reactor.util.Loggers;
+
+/**
+ * Server-assisted tracking: the server remembers which keys this connection has read, and pushes a message when one of
+ * them changes ("Client-side caching in Redis", redis.io). Reads inside a script count, so a busy acquisition watches
+ * its key with no further command and no gap. NOLOOP: what this connection itself writes is not pushed.
+ *
+ * <p>The server forgets the watched keys with the connection, and after a reconnect buffered commands are sent before
+ * tracking can be switched on again. So once it is on, any key may have changed in between:
+ * <pre>
+ *   connected ---TRACKING---> OK: watching, and any key may have changed
+ *             ---TRACKING---> error: not watching, until the next connection
+ *             ---TRACKING---> no answer, or the server is busy: once more
+ *   disconnected: not watching
+ * </pre>
+ */
+final class Tracking implements PushListener {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(2);
+    private static final Duration AGAIN_AFTER = Duration.ofSeconds(1);
+    private static final String INVALIDATE = "invalidate";
+
+    private static final Logger LOG = Loggers.getLogger(Tracking.class);
+
+    private final PrimaryConnection primary;
+    private final KeyWatcher watcher;
+    private final Predicate<String> keys;
+    private volatile boolean watching;
+    private boolean pollingLogged;
+    /** Counts connects and disconnects, so that a delayed attempt for an earlier connection is dropped. */
+    private volatile int connections;
+
+    /** @param keys that the server of this connection has */
+    Tracking(PrimaryConnection primary, KeyWatcher watcher, Predicate<String> keys) {
+        this.primary = primary;
+        this.watcher = watcher;
+        this.keys = keys;
+    }
+
+    /** Whether the server reports changes of the keys that are read from now on. */
+    boolean isWatching() {
+        return watching;
+    }
+
+    /** There is a connection, which may be the same one after a reconnect. */
+    void connected(StatefulRedisConnection<String, String> connection) {
+        connection.removeListener(this); // it is the same one after a reconnect
+        connection.addListener(this);
+        switchOn(connection, ++connections);
+    }
+
+    void disconnected() {
+        connections++;
+        watching = false;
+        watcher.unwatched(keys);
+    }
+
+    @Override
+    public void onPushMessage(PushMessage message) {
+        if (!INVALIDATE.equals(message.getType())) {
+            return;
+        }
+        List<Object> content = message.getContent(StringCodec.UTF8::decodeKey);
+        if (content.size() > 1 && content.get(1) instanceof List<?> keys) {
+            keys.forEach(key -> watcher.changed(String.valueOf(key)));
+        } else {
+            watcher.mayHaveChanged(keys); // FLUSHALL and FLUSHDB push null instead of keys
+        }
+    }
+
+    private void switchOn(StatefulRedisConnection<String, String> connection, int forConnection) {
+        if (forConnection != connections) {
+            return;
+        }
+        if (!speaksResp3(connection)) {
+            poll("it speaks RESP2 only"); // it would accept the command and then push nothing
+            return;
+        }
+        new StoreCall<>(primary, StoreRequest.tracking(), reply -> reply, TIMEOUT).subscribe(answer -> {
+            watching = true;
+            watcher.mayHaveChanged(keys);
+        }, failure -> {
+            if (failure.getCause() instanceof RedisCommandExecutionException error && !isBusy(error)) {
+                poll(failure.getMessage());
+            } else if (connection.isOpen()) {
+                Schedulers.parallel().schedule(() -> switchOn(connection, forConnection), AGAIN_AFTER.toMillis(),
+                        TimeUnit.MILLISECONDS);
+            }
+        });
+    }
+
+    /** Another client's script has run for longer than the server's limit for that. */
+    private static boolean isBusy(RedisCommandExecutionException error) {
+        return error.getMessage().startsWith("BUSY");
+    }
+
+    /** Whether client and server have agreed on RESP3, which clients try by default. */
+    private static boolean speaksResp3(StatefulRedisConnection<String, String> connection) {
+        return connection.getOptions().getConfiguredProtocolVersion() != ProtocolVersion.RESP2
+                && !(connection instanceof StatefulRedisConnectionImpl<?, ?> known
+                        && known.getConnectionState().getNegotiatedProtocolVersion() == ProtocolVersion.RESP2);
+    }
+
+    private synchronized void poll(String reason) {
+        watching = false;
+        watcher.unwatched(keys);
+        watcher.mayHaveChanged(keys);
+        if (!pollingLogged) {
+            pollingLogged = true;
+            LOG.info("Busy locks are polled for, because the server does not report when one becomes free: {}", reason);
+        }
+    }
+}

@@ -1,0 +1,37 @@
+package io.redislock.reactor.internal.store;
+
+import io.redislock.LockUnavailableException;
+import io.redislock.internal.protocol.LockKey;
+import io.redislock.internal.protocol.WireText;
+import org.jspecify.annotations.Nullable;
+
+/** Makes the errors that callers get when the store fails or the locks are closed. */
+public final class Unavailable {
+
+    public static final String CLOSED = "these locks were closed";
+
+    private Unavailable() {
+    }
+
+    /** Turns a {@link StoreFailure} into an error with the key, and returns anything else as it is. */
+    public static Throwable unavailable(LockKey key, Throwable failure) {
+        if (failure instanceof StoreFailure store) {
+            return unavailable(key, String.valueOf(store.getMessage()), store.getCause(), store.outcomeUnknown());
+        }
+        return failure;
+    }
+
+    public static LockUnavailableException unavailable(LockKey key, String reason, boolean outcomeUnknown) {
+        return unavailable(key, reason, null, outcomeUnknown);
+    }
+
+    public static LockUnavailableException closed(LockKey key) {
+        return unavailable(key, CLOSED, false);
+    }
+
+    private static LockUnavailableException unavailable(LockKey key, String reason,
+            @Nullable Throwable cause, boolean outcomeUnknown) {
+        String message = "The lock " + WireText.shown(key.name()) + " is unavailable: " + reason;
+        return new LockUnavailableException(key.name(), message, cause, outcomeUnknown);
+    }
+}

@@ -1,0 +1,58 @@
+package io.redislock.reactor.internal.waiting;
+
+import java.time.Duration;
+
+/**
+ * How soon after a busy attempt a change of the key may lead to another. Not thread-safe.
+ *
+ * <p>The server reports only that the key has changed. When the holders change, an attempt every few milliseconds is
+ * worthwhile. When an attempt finds the same holder again, the gap doubles: a server whose table of watched keys
+ * overflows reports changes that did not happen. So there are few attempts within one delay of a schedule, whatever the
+ * server reports.
+ */
+final class ChangePace {
+
+    private static final long SHORTEST_GAP_NANOS = Duration.ofMillis(2).toNanos();
+    private static final long LONGEST_GAP_AT_LEAST_NANOS = Duration.ofMillis(50).toNanos();
+    /** Upper bound of the delay after a change that matters, among many that do not. */
+    private static final long LONGEST_GAP_AT_MOST_NANOS = Duration.ofSeconds(1).toNanos();
+    /** Ends of a lease that differ by no more are the same: PTTL counts whole milliseconds. */
+    private static final long SAME_END_NANOS = Duration.ofMillis(2).toNanos();
+
+    private final long longestGapNanos;
+    private boolean seenBusy;
+    private long endNanos;
+    private long lastNanos;
+    private long gapNanos;
+
+    /** @param delay the first delay of the schedule: the gap grows to half of it, within 50 ms and 1 s */
+    ChangePace(Duration delay) {
+        this.longestGapNanos = Math.min(LONGEST_GAP_AT_MOST_NANOS,
+                Math.max(LONGEST_GAP_AT_LEAST_NANOS, delay.dividedBy(2).toNanos()));
+    }
+
+    /** How long an attempt after a change must still wait. */
+    long gapLeft(long nowNanos) {
+        return Math.max(0, gapNanos - (nowNanos - lastNanos));
+    }
+
+    /**
+     * An attempt was busy.
+     *
+     * @param holderEndNanos when the holder's lease ends; {@link LockTable#NEVER} when it has no end
+     * @param afterChange whether the attempt was made because of a change
+     * @return whether the holder is another one than the last time
+     */
+    boolean busy(long nowNanos, long holderEndNanos, boolean afterChange) {
+        boolean another = !seenBusy || Math.abs(endNanos - holderEndNanos) > SAME_END_NANOS;
+        if (another) {
+            gapNanos = afterChange ? SHORTEST_GAP_NANOS : 0;
+        } else if (afterChange) {
+            gapNanos = Math.max(SHORTEST_GAP_NANOS, Math.min(longestGapNanos, 2 * gapNanos));
+        }
+        seenBusy = true;
+        endNanos = holderEndNanos;
+        lastNanos = nowNanos;
+        return another;
+    }
+}

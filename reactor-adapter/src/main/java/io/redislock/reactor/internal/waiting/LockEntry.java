@@ -1,0 +1,527 @@
+package io.redislock.reactor.internal.waiting;
+
+import io.redislock.internal.lease.Validity;
+import io.redislock.internal.protocol.AcquireReply;
+import io.redislock.reactor.internal.holding.HeldLease;
+import io.redislock.reactor.internal.holding.HolderRelease;
+import io.redislock.reactor.internal.operator.Steps;
+import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.store.Unavailable;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.function.LongConsumer;
+import java.util.function.ObjIntConsumer;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+import reactor.core.scheduler.Schedulers;
+
+/**
+ * The state machine of one key in this process: the callers that wait for it, the attempt in flight, and the lease that
+ * holds it. A lock that no waiter wants is released.
+ *
+ * <pre>
+ *             join                       acquired, and a waiter wants it
+ *   no entry -------> ASKING (attempt) -------------------------------------> HELD (holder)
+ *      ^              ^  |  |                                                    |
+ *      |      wake-up,|  |  | acquired, but no waiter wants it:                  | release sent, or lost
+ *      |      schedule|  |  | released in the background                         |
+ *      |              |  |  +-------------------------+                          |
+ *      |              |  v busy                       v                          v
+ *      |              WAITING (waiters only)      waiters? ---- yes: ASKING, in the same write as the release
+ *      |                                              |
+ *      +------------------ no waiter, attempt, holder +
+ * </pre>
+ * A holder whose work has ended can also hand the lock on to the first waiter, without a command: see
+ * {@link SharedLease}.
+ *
+ * <p>An event changes the state under this object's monitor, for a few instructions that call no foreign code. Then
+ * {@link #decide} finds out what to do now. The commands and signals that follow from it run after that, outside the
+ * monitor, on the thread that brought the event.
+ */
+final class LockEntry {
+
+    private final LockTable table;
+    private final String key;
+    private final WaitQueue waiters = new WaitQueue();
+    private @Nullable WakeUps wakeUps;
+    private @Nullable Attempt attempt;
+    private @Nullable HeldLease holder;
+    /** The key is the holder's, and no change of it is known. */
+    private boolean held;
+    /** Present while Redis owes an answer. */
+    private @Nullable CommandTimeouts timeouts;
+    private boolean gone;
+    private Disposable timer = Disposables.disposed();
+    private long timerNanos = LockTable.NEVER;
+    /** What follows from the event that is being handled. */
+    private Steps steps = new Steps();
+
+    LockEntry(LockTable table, String key) {
+        this.table = table;
+        this.key = key;
+    }
+
+    // ---- events ---------------------------------------------------------------------------------------------------
+
+    /** Returns false when the entry has ended: a new one must be used. */
+    boolean join(Waiter waiter) {
+        return on(now -> {
+            if (waiter.isCancelled()) {
+                steps.then(waiter::abandoned);
+            } else if (waiter.isRefused()) {
+                steps.then(() -> waiter.unavailable(Unavailable.closed(waiter.key())));
+            } else {
+                held &= waiters.size() > 0; // so that the first one asks, and learns how long the lease lasts
+                waiters.add(waiter);
+                waiters.schedule(waiter, now);
+                checkTimeoutsBy(waiter.unansweredNanos(now));
+            }
+        });
+    }
+
+    /** The waiter leaves. An attempt in flight goes on. */
+    void cancelled(Waiter waiter) {
+        on(now -> {
+            if (waiters.remove(waiter)) {
+                steps.then(waiter::abandoned);
+            }
+        });
+    }
+
+    void answered(Attempt answered, Answer<AcquireReply> answer) {
+        on(now -> {
+            if (attempt != answered) {
+                return; // its command was over before
+            }
+            attempt = null;
+            AcquireReply reply = answer.reply();
+            Waiter next = reply.acquired() ? recipient(answered) : null;
+            if (next != null) {
+                redisAnswered();
+                grant(next, answered, answer, now);
+            } else if (reply.acquired()) {
+                release(answered, answer.resent());
+                checkTimeoutsBy(now); // a lease that is always over before its answer is no answer
+                wakeUps().askAgain(now);
+            } else {
+                redisAnswered();
+                if (answer.resent()) {
+                    release(answered, true); // an earlier copy may still run
+                }
+                busy(answered.waiter(), reply.holderRemaining(), now);
+            }
+        });
+    }
+
+    /** An attempt was refused, or had no answer in time. */
+    void failed(Attempt failed, Throwable failure) {
+        on(now -> {
+            Waiter asked = failed.waiter();
+            if (waiters.remove(asked)) {
+                steps.then(() -> asked.unavailable(Unavailable.unavailable(asked.key(), failure)));
+            }
+            if (failure instanceof StoreFailure store && store.isTimeout()) {
+                checkTimeoutsBy(now); // the other waiters have timeouts of their own
+                if (store.outcomeUnknown()) {
+                    failed.expire(); // its command is still in flight
+                    steps.send(() -> failed.observe(store));
+                    return;
+                }
+            } else {
+                redisAnswered();
+                refuseOthers(asked, failure);
+            }
+            attempt = null;
+            steps.send(() -> failed.cleanUpAfter(failure));
+            wakeUps().askAgain(now + 1); // by the timer: refusals that come at once would nest, one for each waiter
+        });
+    }
+
+    /** The command of an attempt that had no answer in time is over. */
+    void over(Attempt unanswered) {
+        on(now -> {
+            if (attempt == unanswered) {
+                attempt = null;
+                release(unanswered, true);
+                wakeUps().askAgain(now);
+            }
+        });
+    }
+
+    /**
+     * The holder releases the lock after its work, of which nothing runs any more. The next waiter gets it under the
+     * same lease if that is possible; else it is released on the server. Returns false when the entry has ended.
+     */
+    boolean workEnded(HolderRelease release) {
+        return on(now -> {
+            Waiter next = holder == release.held() && !table.closing().isClosed() ? waiters.first() : null;
+            HeldLease lease = next == null ? null : release.held().handOnTo(next.options());
+            if (lease == null) {
+                steps.send(release::releaseKey);
+                return;
+            }
+            holder = lease;
+            next.countAttempt();
+            waiters.remove(next);
+            steps.send(() -> release.handedOnTo(lease));
+            steps.then(() -> next.granted(lease));
+        });
+    }
+
+    void releaseSent(HeldLease lease) {
+        on(now -> {
+            if (holder == lease || holder == null) { // else it was lost before, and another lease has the key
+                holder = null;
+                held = false;
+                if (waiters.size() > 0) {
+                    wakeUps().released(now, attempt != null);
+                }
+            }
+        });
+    }
+
+    /**
+     * A release by this process was answered. An attempt in flight was sent after it, so nothing is to be done. An
+     * attempt that was answered already may have run before it, because the release had to be sent again.
+     */
+    void releaseAnswered() {
+        on(now -> {
+            if (holder == null && attempt == null) {
+                wakeUps().changed(now, false);
+            }
+        });
+    }
+
+    void expirySet(String value, Validity validity) {
+        on(now -> {
+            if (holder != null && holder.owned().value().equals(value)) {
+                HeldLease lease = holder;
+                steps.then(() -> lease.expirySet(validity));
+            }
+        });
+    }
+
+    void lost(HeldLease lease) {
+        on(now -> {
+            if (holder == lease) {
+                holder = null;
+                mayBeFree(now);
+            }
+        });
+    }
+
+    /** The key has changed, or may have. */
+    void changed() {
+        on(now -> {
+            if (holder != null) {
+                steps.then(holder::keyChanged);
+            }
+            mayBeFree(now);
+        });
+    }
+
+    private void mayBeFree(long now) {
+        held = false;
+        if (waiters.size() > 0) {
+            wakeUps().changed(now, attempt != null);
+        }
+    }
+
+    /** The server no longer reports changes: waiters that relied on it follow their schedules again. */
+    void unwatched() {
+        on(now -> waiters.all().forEach(waiter -> {
+            if (waiters.isIdle(waiter)) {
+                waiters.schedule(waiter, waiter.nextDueNanos(now));
+            }
+        }));
+    }
+
+    /** The locks are closing. An attempt in flight is awaited, and what it acquires is released. */
+    void dismiss() {
+        on(now -> {
+            waiters.all().stream().filter(Waiter::isRefused)
+                    .forEach(waiter -> unavailable(waiter, Unavailable.CLOSED, mayHaveAcquired(waiter)));
+            if (holder != null && table.closing().isClosed()) {
+                steps.then(holder::close);
+            }
+        });
+    }
+
+    /** Shows the holder and the waiters. Only reads, and holds the monitor for no longer than an event does. */
+    void inspect(Consumer<HeldLease> holders, ObjIntConsumer<Waiter> waiting) {
+        HeldLease lease;
+        Waiter first;
+        int callers;
+        synchronized (this) {
+            lease = holder;
+            first = waiters.first();
+            callers = waiters.size();
+        }
+        if (lease != null && lease.lease().isHeld()) {
+            holders.accept(lease);
+        }
+        if (first != null) {
+            waiting.accept(first, callers);
+        }
+    }
+
+    synchronized boolean isWaitedFor() {
+        return waiters.size() > 0;
+    }
+
+    private boolean on(LongConsumer event) {
+        Steps following;
+        synchronized (this) {
+            if (gone) {
+                return false;
+            }
+            long now = table.now();
+            event.accept(now);
+            decide(now);
+            following = steps;
+            steps = new Steps();
+            table.closing().begin(); // before the entry may end, so that closing waits for what follows
+            if (waiters.size() == 0 && attempt == null) {
+                endOrShrink();
+            }
+        }
+        following.run();
+        table.closing().end();
+        return true;
+    }
+
+    /** No caller waits. Most held locks are never waited for, so little is kept for them. */
+    private void endOrShrink() {
+        timer.dispose();
+        timerNanos = LockTable.NEVER;
+        if (holder == null) {
+            gone = true;
+            table.remove(key, this);
+        } else if (wakeUps != null && !wakeUps.isContended()) {
+            wakeUps = null;
+            timeouts = null;
+        }
+    }
+
+    private WakeUps wakeUps() {
+        if (wakeUps == null) {
+            wakeUps = new WakeUps();
+        }
+        return wakeUps;
+    }
+
+    // ---- the decision ---------------------------------------------------------------------------------------------
+
+    private void decide(long now) {
+        if (timeouts != null && now >= timeouts.dueNanos()) {
+            failUnanswered(timeouts, now);
+        }
+        Waiter first = waiters.first();
+        if (first != null && attempt == null && now >= wakeUps().nextNanos()) {
+            first.countAttempt();
+            ask(first, now); // in addition to its schedule: uses up no retry
+        }
+        for (Waiter due = waiters.takeDue(now); due != null; due = waiters.takeDue(now)) {
+            attemptDue(due, now);
+        }
+        first = waiters.first();
+        if (first != null) {
+            if (waiters.isIdle(first) && !isWatchedHere()) {
+                waiters.schedule(first, first.nextDueNanos(now));
+            }
+            sleep(now);
+        }
+    }
+
+    /** An attempt is due by the waiter's own schedule. */
+    private void attemptDue(Waiter waiter, long now) {
+        waiter.countAttempt();
+        if (attempt == null && mayAsk(waiter, now)) {
+            ask(waiters.first(), now);
+        }
+        if (attempt != null) {
+            waiters.await(waiter);
+        } else {
+            fruitless(waiter, now);
+        }
+    }
+
+    /**
+     * Whether the waiter's schedule leads to an attempt, which is always made for the first waiter. Where the server
+     * reports changes, only the first one's schedule does. Elsewhere those of the others do too, as if each polled
+     * alone, unless the last attempt is more recent than their retry delay.
+     */
+    private boolean mayAsk(Waiter waiter, long now) {
+        if (isWatchedHere() || wakeUps().isPausing(now) && waiter.mayWait(now)) {
+            return false;
+        }
+        return waiter == waiters.first()
+                || !table.isWatched(key) && wakeUps().sinceAskedNanos(now) >= waiter.options().retryDelay().toNanos();
+    }
+
+    /** Whether the holder is in this process, and the server would report a change of the key. */
+    private boolean isWatchedHere() {
+        return held && table.isWatched(key);
+    }
+
+    private void ask(Waiter first, long now) {
+        wakeUps().asked(now);
+        if (timeouts == null) {
+            timeouts = new CommandTimeouts(now, waiters);
+        }
+        Attempt made = new Attempt(this, first, timeouts.left(first, now));
+        attempt = made;
+        steps.send(made::send);
+    }
+
+    /** Sets the one timer of the key. A timer that is too early is not moved: it is set again when it fires. */
+    private void sleep(long now) {
+        long untilNanos = Math.min(waiters.nextDueNanos(), attempt == null ? wakeUps().nextNanos() : LockTable.NEVER);
+        if (timeouts != null && (waiters.size() > 1 || !failsWithItsCommand(waiters.first()))) {
+            untilNanos = Math.min(untilNanos, timeouts.dueNanos());
+        }
+        if (untilNanos >= timerNanos) {
+            return;
+        }
+        timer.dispose();
+        timerNanos = untilNanos;
+        try {
+            timer = Schedulers.parallel().schedule(() -> on(time -> timerNanos = LockTable.NEVER),
+                    Math.max(0, untilNanos - now), TimeUnit.NANOSECONDS);
+        } catch (RejectedExecutionException shutDown) {
+            waiters.all().forEach(waiter -> end(waiter, shutDown));
+        }
+    }
+
+    // ---- outcomes -------------------------------------------------------------------------------------------------
+
+    /**
+     * The waiter that gets the acquired lock: the one that the attempt was made for, else the first if it wants the
+     * same. {@code null} when the lock is to be released.
+     */
+    private @Nullable Waiter recipient(Attempt successful) {
+        Waiter asked = successful.waiter();
+        if (table.closing().isClosed() || successful.isOver()) {
+            return null;
+        }
+        if (waiters.contains(asked)) {
+            return asked;
+        }
+        Waiter first = waiters.first();
+        return first != null && HeldLease.serves(asked.options(), first.options()) ? first : null;
+    }
+
+    private void grant(Waiter waiter, Attempt successful, Answer<AcquireReply> answer, long now) {
+        HeldLease earlier = holder;
+        if (earlier != null) {
+            steps.then(earlier::takenOver); // it has lost its key and does not know it yet
+        }
+        HeldLease lease = successful.lease(waiter, answer);
+        holder = lease;
+        held = true;
+        wakeUps().acquired(now);
+        waiters.remove(waiter);
+        steps.then(() -> waiter.granted(lease));
+        waiters.takeAwaiting().forEach(other -> fruitless(other, now));
+    }
+
+    private void busy(Waiter asked, @Nullable Duration holderRemaining, long now) {
+        held = holder != null;
+        wakeUps().busy(now, holderRemaining, held, asked.options().retryDelay());
+        if (waiters.contains(asked) && !waiters.isAwaiting(asked)) {
+            steps.then(asked.busy(true)); // the attempt was an additional one, and its schedule goes on
+        }
+        Waiter first = waiters.first();
+        boolean mayBeFree = !held && !waiters.contains(asked) && first != null
+                && first.beganAfter(now - wakeUps().sinceAskedNanos(now));
+        for (Waiter waiter : waiters.takeAwaiting()) {
+            if (mayBeFree && waiter == first) {
+                waiters.await(waiter); // the answer is to a caller who has left, and may be from before this one came
+                wakeUps().askAgain(now);
+            } else {
+                fruitless(waiter, now);
+            }
+        }
+    }
+
+    /** An attempt by the waiter's own schedule was busy, or was not worth sending. */
+    private void fruitless(Waiter waiter, long now) {
+        boolean waits = waiter.mayWait(now);
+        steps.then(waiter.busy(waits));
+        if (!waits) {
+            waiters.remove(waiter);
+            HeldLease here = held ? holder : null;
+            Duration elsewhere = wakeUps().holderRemaining(now);
+            steps.then(() -> waiter.notAcquired(here == null ? elsewhere : here.lease().remaining(),
+                    here == null ? null : here.heldFor()));
+        } else if (waiter.retriesWithoutEnd() && table.isWatched(key) && (held || waiter != waiters.first())) {
+            waiters.idle(waiter, waiter.endNanos()); // its attempts would not be sent, and their number has no limit
+        } else {
+            waiters.schedule(waiter, waiter.nextDueNanos(now));
+        }
+    }
+
+    /**
+     * Fails the waiters that shared a refused attempt. If it was for a fencing token, that alone may have been refused:
+     * waiters that want none go on.
+     */
+    private void refuseOthers(Waiter asked, Throwable failure) {
+        boolean onlyFenced = asked.options().isFenced() && failure instanceof StoreFailure store
+                && !store.outcomeUnknown();
+        for (Waiter waiter : waiters.takeAwaiting()) {
+            if (onlyFenced && !waiter.options().isFenced()) {
+                waiters.await(waiter);
+            } else {
+                end(waiter, Unavailable.unavailable(waiter.key(), failure));
+            }
+        }
+    }
+
+    private void release(Attempt successful, boolean copyMayFollow) {
+        steps.send(() -> successful.release(copyMayFollow));
+    }
+
+    private void redisAnswered() {
+        timeouts = null;
+    }
+
+    private void checkTimeoutsBy(long nanos) {
+        if (timeouts != null) {
+            timeouts.checkBy(nanos);
+        }
+    }
+
+    /** Fails the waiters that have had no answer within their command timeout. */
+    private void failUnanswered(CommandTimeouts running, long now) {
+        List<Waiter> timed = waiters.all();
+        timed.removeIf(this::failsWithItsCommand);
+        for (Waiter waiter : running.expired(timed, now)) {
+            unavailable(waiter, "Redis did not answer within " + waiter.options().commandTimeout().toMillis() + " ms",
+                    mayHaveAcquired(waiter));
+        }
+    }
+
+    /** Whether the command in flight has the timeout of this waiter, which then needs no timer. */
+    private boolean failsWithItsCommand(@Nullable Waiter waiter) {
+        return attempt != null && !attempt.isExpired() && attempt.waiter() == waiter;
+    }
+
+    private void unavailable(Waiter waiter, String reason, boolean outcomeUnknown) {
+        end(waiter, Unavailable.unavailable(waiter.key(), reason, outcomeUnknown));
+    }
+
+    /** Whether the attempt in flight may have acquired the lock for this waiter. */
+    private boolean mayHaveAcquired(Waiter waiter) {
+        return attempt != null && (attempt.waiter() == waiter || waiters.isAwaiting(waiter));
+    }
+
+    private void end(Waiter waiter, Throwable reason) {
+        waiters.remove(waiter);
+        steps.then(() -> waiter.unavailable(reason));
+    }
+}

@@ -1,0 +1,223 @@
+package io.redislock.reactor.internal.waiting;
+
+import io.redislock.LockNotAcquiredException;
+import io.redislock.LockOptions;
+import io.redislock.LockUnavailableException;
+import io.redislock.internal.protocol.LockKey;
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.holding.HeldLease;
+import io.redislock.reactor.internal.holding.LockEnvironment;
+import io.redislock.reactor.internal.operator.Backoff;
+import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.work.WorkScope;
+import java.time.Duration;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+import reactor.core.CoreSubscriber;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Operators;
+import reactor.util.Logger;
+import reactor.util.Loggers;
+import reactor.util.context.Context;
+
+/**
+ * One caller that wants a lock: what it wants, how long it waits, and its subscriber. It is passive: the
+ * {@link LockEntry} of its key guards its state and decides its outcome.
+ */
+public final class Waiter extends Mono<HeldLease> {
+
+    private static final Logger LOG = Loggers.getLogger("io.redislock.reactor.RedisLock");
+
+    private static final Duration ENDLESS = Duration.ofSeconds(Long.MAX_VALUE);
+
+    private final LockEnvironment environment;
+    private final LockTable table;
+    private final LockKey key;
+    private final LockOptions options;
+    private final boolean emptyWhenBusy;
+    private final long startNanos;
+    private final long endNanos;
+    private @Nullable CoreSubscriber<? super HeldLease> actual;
+    private volatile boolean cancelled;
+    private boolean nested;
+
+    /** These five belong to the {@link WaitQueue}. */
+    @Nullable Waiter previous;
+    @Nullable Waiter next;
+    int number;
+    long dueNanos;
+    boolean idle;
+
+    private long attempts;
+    private long retries;
+    private boolean waitingReported;
+
+    /**
+     * @param emptyWhenBusy whether to complete empty, instead of failing, when the lock was busy to the end
+     */
+    public Waiter(LockEnvironment environment, LockTable table, LockKey key, LockOptions options,
+            boolean emptyWhenBusy) {
+        this.environment = environment;
+        this.table = table;
+        this.key = key;
+        this.options = options;
+        this.emptyWhenBusy = emptyWhenBusy;
+        this.startNanos = table.now();
+        this.endNanos = LockTable.after(startNanos, options.waitAtMost().orElse(ENDLESS));
+    }
+
+    /** Called once, by the {@link MonoDiscardOnCancel}, which never cancels the subscription. */
+    @Override
+    public void subscribe(CoreSubscriber<? super HeldLease> subscriber) {
+        actual = subscriber;
+        nested = WorkScope.encloses(subscriber.currentContext());
+        subscriber.onSubscribe(Operators.emptySubscription());
+        StoreFailure unreachable = environment.store().unreachable(key);
+        if (unreachable == null) {
+            table.join(this);
+        } else {
+            unavailable(Unavailable.unavailable(key, unreachable));
+        }
+    }
+
+    public void cancelled() {
+        cancelled = true;
+        table.leave(this);
+    }
+
+    /** Whether closing has come too far for this caller to get a lock. */
+    boolean isRefused() {
+        return environment.closing().refusesLock(nested);
+    }
+
+    boolean isCancelled() {
+        return cancelled;
+    }
+
+    LockEnvironment environment() {
+        return environment;
+    }
+
+    public LockKey key() {
+        return key;
+    }
+
+    LockOptions options() {
+        return options;
+    }
+
+    Context context() {
+        return subscriber().currentContext();
+    }
+
+    private CoreSubscriber<? super HeldLease> subscriber() {
+        return Objects.requireNonNull(actual, "subscribed to");
+    }
+
+    // ---- limits, guarded by the entry -----------------------------------------------------------------------------
+
+    void countAttempt() {
+        attempts++;
+    }
+
+    /** Whether the waiter may go on waiting when an attempt is busy now. */
+    boolean mayWait(long nowNanos) {
+        return nowNanos < endNanos && retries < options.maxRetries();
+    }
+
+    /** When the next attempt by its schedule is due. Uses up a retry; only for a waiter that {@link #mayWait}. */
+    long nextDueNanos(long nowNanos) {
+        return Math.min(endNanos, LockTable.after(nowNanos, Backoff.delay(options, retries++)));
+    }
+
+    /** When the wait ends, even if retries are left. */
+    long endNanos() {
+        return endNanos;
+    }
+
+    boolean retriesWithoutEnd() {
+        return options.maxRetries() == Long.MAX_VALUE;
+    }
+
+    boolean beganAfter(long nanos) {
+        return startNanos > nanos;
+    }
+
+    /** When the command timeout ends, if Redis has owed an answer since the given moment. */
+    long unansweredNanos(long silentSinceNanos) {
+        return Math.max(silentSinceNanos, startNanos) + options.commandTimeout().toNanos();
+    }
+
+    // ---- signals, outside the guard of the entry ------------------------------------------------------------------
+
+    /** Returns what to report for a busy attempt. Called under the guard of the entry, unlike the methods below. */
+    Runnable busy(boolean mayWait) {
+        long attempt = attempts;
+        boolean beginsToWait = mayWait && !waitingReported;
+        waitingReported |= beginsToWait;
+        return () -> {
+            environment.listener().busyAttempt(options.name(), key.name(), attempt);
+            if (beginsToWait) {
+                environment.listener().waiting(options.name(), key.name());
+            }
+        };
+    }
+
+    void granted(HeldLease lease) {
+        environment.listener().acquired(options.name(), key.name(), waited(), attempts);
+        try {
+            lease.begin(context()); // after the event, because the lease may be reported as lost from here on
+        } catch (RuntimeException unexpected) { // the schedulers were shut down, for instance
+            lease.releaseNow(context());
+            unavailable(unexpected);
+            return;
+        }
+        waitEnded();
+        subscriber().onNext(lease);
+        subscriber().onComplete();
+        if (lease.heldFor().toNanos() > options.expiry().toNanos() / 3) {
+            LOG.warn("The work under the lock {} has blocked a thread that renews locks for {} ms: "
+                    + "let it run on Schedulers.boundedElastic()", WireText.shown(key.name()),
+                    lease.heldFor().toMillis());
+        }
+    }
+
+    /**
+     * @param holderRemaining what is left of the holder's lease; {@code null} when it has no end or is not known
+     * @param heldHereFor how long a holder in this process has had it; {@code null} when the holder is elsewhere
+     */
+    void notAcquired(@Nullable Duration holderRemaining, @Nullable Duration heldHereFor) {
+        environment.listener().notAcquired(options.name(), key.name(), waited(), attempts);
+        waitEnded();
+        if (emptyWhenBusy) {
+            subscriber().onComplete();
+        } else {
+            subscriber().onError(new LockNotAcquiredException(key.name(), attempts, waited(), holderRemaining,
+                    heldHereFor));
+        }
+    }
+
+    void unavailable(Throwable failure) {
+        if (failure instanceof LockUnavailableException unavailable) {
+            environment.listener().unavailable(options.name(), key.name(), waited(), unavailable);
+        }
+        waitEnded();
+        subscriber().onError(failure);
+    }
+
+    void abandoned() {
+        environment.listener().abandoned(options.name(), key.name(), waited());
+        waitEnded();
+    }
+
+    private void waitEnded() {
+        if (waitingReported) {
+            environment.listener().waitEnded(options.name(), key.name());
+        }
+    }
+
+    public Duration waited() {
+        return Duration.ofNanos(table.now() - startNanos);
+    }
+}

@@ -1,6 +1,0 @@
-package io.redislock.reactor;
-
-/** The same on a Cluster, which refuses a script whose keys are in different slots. */
-@LocksFixture.OnACluster
-class ClusterFencedWritesTest extends FencedWritesTest {
-}

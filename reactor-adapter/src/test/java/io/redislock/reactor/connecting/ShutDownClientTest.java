@@ -1,0 +1,62 @@
+package io.redislock.reactor.connecting;
+
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.resource.ClientResources;
+import io.lettuce.core.resource.SocketAddressResolver;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.support.LocksFixture;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.FaultProxy;
+import java.net.InetSocketAddress;
+import java.net.SocketAddress;
+import java.time.Duration;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import reactor.core.publisher.Mono;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+/** A client that is shut down before the locks are closed. */
+class ShutDownClientTest {
+
+    @RegisterExtension
+    static final LocksFixture FIXTURE = LocksFixture.onTheSharedServer();
+
+    @Test
+    void isNotConnectedAgain() {
+        FaultProxy proxy = FIXTURE.proxy();
+        Queue<String> connects = new ConcurrentLinkedQueue<>();
+        ClientResources resources = ClientResources.builder().socketAddressResolver(new SocketAddressResolver() {
+
+            @Override
+            public SocketAddress resolve(RedisURI uri) {
+                connects.add(uri.getHost());
+                return new InetSocketAddress(proxy.host(), proxy.port());
+            }
+        }).build();
+        RedisClient client = RedisClient.create(resources, RedisURI.create("redis://shut-down"));
+        RedisClient other = RedisClient.create(resources, RedisURI.create("redis://other"));
+        try {
+            ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder);
+            ReactiveRedisLocks others = FIXTURE.locks(other, builder -> builder);
+            connects.clear();
+
+            client.shutdown();
+            proxy.refuse(true);
+            proxy.cut();
+
+            Await.until("the other one has tried another connection",
+                    () -> others.query("any").materialize().timeout(Duration.ofSeconds(1), Mono.empty())
+                            .block(Await.PATIENCE) != null);
+            assertThat(connects).contains("other").doesNotContain("shut-down");
+            assertThatThrownBy(() -> locks.query("any").block(Await.PATIENCE)).hasMessageContaining("not sent");
+        } finally {
+            other.shutdown();
+            resources.shutdown();
+        }
+    }
+}

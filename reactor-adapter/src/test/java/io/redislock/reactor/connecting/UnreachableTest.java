@@ -1,0 +1,237 @@
+package io.redislock.reactor.connecting;
+
+import io.lettuce.core.ClientOptions;
+import io.lettuce.core.ClientOptions.DisconnectedBehavior;
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.TimeoutOptions;
+import io.lettuce.core.protocol.CommandType;
+import io.redislock.LockState;
+import io.redislock.LockUnavailableException;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.Disconnects;
+import io.redislock.reactor.support.LocksFixture;
+import io.redislock.testsupport.Await;
+import java.time.Duration;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BiFunction;
+import java.util.function.Consumer;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import reactor.core.publisher.Mono;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
+import static org.assertj.core.api.Assertions.catchThrowableOfType;
+
+/** A server that is down, or that does not answer: unavailable in time, and nothing is left behind. */
+class UnreachableTest {
+
+    private static final Duration EXPIRY = Duration.ofSeconds(60);
+
+    private static final Map<String, BiFunction<ReactiveRedisLocks, String, Mono<?>>> OPERATIONS = new TreeMap<>(Map.of(
+            "take", (locks, key) -> locks.take(key, "ours", EXPIRY),
+            "release", (locks, key) -> locks.release(key, "ours"),
+            "extend", (locks, key) -> locks.extend(key, "ours", EXPIRY),
+            "query", (locks, key) -> locks.query(key),
+            "acquire", (locks, key) -> locks.acquire(key),
+            "withLock", (locks, key) -> locks.withLock(key, lock -> Mono.just("worked")),
+            "withLockMany", (locks, key) -> locks.withLockMany(key, lock -> Mono.just("worked")).collectList()));
+
+    @RegisterExtension
+    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn();
+
+    private final String key = FIXTURE.freshKey();
+
+    @Test
+    void everythingOnAServerThatIsDownEndsInTimeWithAKnownOutcomeAndIsNeverSent() {
+        RedisClient client = client(ClientOptions.create());
+        ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder.defaults(LocksFixture.IMPATIENT));
+        Disconnects disconnects = Disconnects.of(client);
+
+        FIXTURE.server().kill();
+        disconnects.awaitOne();
+
+        assertThat(failures(locks)).allSatisfy((name, failure) -> {
+            assertThat(failure.outcomeUnknown()).isFalse();
+            assertThat(failure).hasMessageContaining(key + name).hasMessageMatching(".*(not sent|cannot be reached).*");
+            assertThat(failure.key()).isEqualTo(key + name);
+        });
+        FIXTURE.restartServer();
+        awaitAnswer(locks);
+        LocksFixture.settle(locks, FIXTURE.freshKey());
+        assertThat(FIXTURE.scriptCalls() + FIXTURE.attempts()).as("sent to the new server").isZero();
+        assertThat(FIXTURE.redis().dbsize()).isZero();
+    }
+
+    /** The options would have them wait for a minute. */
+    @Test
+    void everythingFailsAtOnceWhileTheServerIsKnownToBeAwayAndNothingIsEverBusy() {
+        ReactiveRedisLocks locks = FIXTURE.locks(builder -> builder);
+        RedisLock held = locks.acquire(key).block(Await.PATIENCE);
+        FIXTURE.server().kill();
+        Await.until("it is known", () -> locks.query(key).materialize().timeout(Duration.ofSeconds(1), Mono.empty())
+                .block(Await.PATIENCE) != null);
+
+        assertThat(failures(locks)).allSatisfy((name, failure) -> {
+            assertThat(failure.outcomeUnknown()).isFalse();
+            assertThat(failure).hasMessageContaining(key + name).hasMessageContaining("Connection refused");
+        });
+        assertThatThrownBy(() -> held.extend(EXPIRY).block(Await.PATIENCE))
+                .isInstanceOf(LockUnavailableException.class);
+        assertThat(held.state()).isEqualTo(LockState.SUSPECT);
+        assertThat(held.release().block(Await.PATIENCE)).isFalse();
+
+        FIXTURE.restartServer();
+        Await.until("a lock can be had", () -> locks.withLock(key, lock -> Mono.just(true))
+                .onErrorReturn(LockUnavailableException.class, false).block(Await.PATIENCE));
+    }
+
+    @Test
+    void everythingOnAServerThatDoesNotAnswerEndsInTimeWithAnUnknownOutcomeAndWhatRunsLateIsReleased() {
+        ReactiveRedisLocks locks = FIXTURE.locks(builder -> builder.defaults(LocksFixture.IMPATIENT));
+
+        runLateAndAreReleased(locks, failure -> assertThat(failure).hasMessageContaining("within 1000 ms"));
+    }
+
+    @Test
+    void clientWithAShorterTimeoutOfItsOwnEndsByThatAndWhatRunsLateIsReleased() {
+        ReactiveRedisLocks locks = FIXTURE.locks(client(ClientOptions.builder()
+                .timeoutOptions(TimeoutOptions.enabled(Duration.ofMillis(500))).build()), builder -> builder);
+
+        runLateAndAreReleased(locks, failure -> { });
+    }
+
+    private void runLateAndAreReleased(ReactiveRedisLocks locks, Consumer<LockUnavailableException> andSo) {
+        FIXTURE.loadScripts();
+        LocksFixture.settle(locks, key);
+        FIXTURE.resetStats();
+        FIXTURE.server().pause();
+
+        assertThat(failures(locks)).allSatisfy((name, failure) -> {
+            assertThat(failure.outcomeUnknown()).isTrue();
+            assertThat(failure).hasMessageContaining(key + name);
+            andSo.accept(failure);
+        });
+        FIXTURE.server().resume();
+
+        awaitAnswer(locks);
+        assertThat(FIXTURE.calls("set")).as("take, acquire, withLock and withLockMany ran late").isEqualTo(4);
+        Await.until("their keys are released", () -> FIXTURE.redis().dbsize() == 0);
+        assertThat(FIXTURE.calls("del")).as("and one for each new connection that was tried").isGreaterThanOrEqualTo(4);
+    }
+
+    /** Redis has answered, and the thread that should read it waits for that. */
+    @Test
+    void workThatBlocksTheEventLoopIsSaidToDoSo() {
+        String message = FIXTURE.locks().withLock(key, LocksFixture.PATIENT.commandTimeout(Duration.ofSeconds(3)),
+                lock -> {
+                    CompletableFuture<Boolean> extension = lock.extend(EXPIRY).toFuture();
+                    while (!extension.isDone()) {
+                        assertThat(extension).isNotCancelled(); // something that BlockHound, unlike block(), allows
+                    }
+                    return Mono.just(catchThrowable(extension::join).getMessage());
+                }).block(Await.PATIENCE);
+
+        assertThat(message).contains(key).contains("event loop").contains("blocked");
+    }
+
+    @Test
+    void clientWithALongerTimeoutOfItsOwnEndsByTheCommandTimeout() {
+        ReactiveRedisLocks locks = FIXTURE.locks(client(ClientOptions.builder()
+                .timeoutOptions(TimeoutOptions.enabled(EXPIRY)).build()), builder -> builder);
+        FIXTURE.server().pause();
+
+        assertThatThrownBy(() -> locks.acquire(key, LocksFixture.IMPATIENT).block(Await.PATIENCE))
+                .isInstanceOf(LockUnavailableException.class).hasMessageContaining("within 1000 ms");
+    }
+
+    /** At once: the options of these calls would have them wait for longer than the test does. */
+    @Test
+    void clientThatRejectsCommandsWhileDisconnectedFailsAtOnceAndWorksAgainLater() {
+        RedisClient client = client(ClientOptions.builder()
+                .disconnectedBehavior(DisconnectedBehavior.REJECT_COMMANDS).build());
+        ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder);
+        Disconnects disconnects = Disconnects.of(client);
+        assertThat(locks.withLock(key, lock -> Mono.just("worked")).block()).isEqualTo("worked");
+
+        FIXTURE.server().kill();
+        disconnects.awaitOne();
+
+        assertThat(failures(locks)).allSatisfy((name, failure) -> {
+            assertThat(failure.outcomeUnknown()).isFalse();
+            assertThat(failure).hasMessageContaining(key + name).hasCauseInstanceOf(Exception.class);
+        });
+        FIXTURE.restartServer();
+        awaitAnswer(locks);
+        assertThat(locks.withLock(key, lock -> Mono.just("worked")).block()).isEqualTo("worked");
+    }
+
+    /** The options of these calls would have them wait for longer than the test does. */
+    @Test
+    void clientThatDropsCommandsWhenDisconnectedEndsThemWhenItIsConnectedAgain() {
+        RedisClient client = client(ClientOptions.builder().replayFilter(command -> true).build());
+        ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder);
+
+        // On a busy machine the client may get the command only when it is connected again, and then sends it.
+        Await.until("a command was dropped", () -> dropsACommand(client, locks));
+    }
+
+    /** An acquisition is a command that writes and one that reads: the second alone finds no busy lock. */
+    @Test
+    void lockIsAcquiredAlthoughTheClientHasDroppedItsWrite() {
+        AtomicInteger drops = new AtomicInteger();
+        RedisClient client = client(ClientOptions.builder()
+                .replayFilter(command -> command.getType() == CommandType.SET && drops.incrementAndGet() > 0).build());
+        ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder);
+
+        Await.until("a command was dropped", () -> {
+            locks.withLock(key, lock -> Mono.empty()).repeat(1).blockLast(); // from now on by plain commands
+            Disconnects disconnects = Disconnects.of(client);
+            FIXTURE.server().kill();
+            disconnects.awaitOne();
+            CompletableFuture<RedisLock> acquiring =
+                    locks.acquire(FIXTURE.freshKey(), LocksFixture.PATIENT.retry(0, EXPIRY)).toFuture();
+            FIXTURE.restartServer();
+
+            assertThat(Mono.fromFuture(acquiring).blockOptional(Await.PATIENCE)).isPresent();
+            return drops.get() > 0;
+        });
+    }
+
+    private static boolean dropsACommand(RedisClient client, ReactiveRedisLocks locks) {
+        Disconnects disconnects = Disconnects.of(client);
+        FIXTURE.server().kill();
+        disconnects.awaitOne();
+        CompletableFuture<Boolean> taking = locks.take(FIXTURE.freshKey(), "ours", EXPIRY).toFuture();
+        FIXTURE.restartServer();
+
+        LockUnavailableException dropped = catchThrowableOfType(LockUnavailableException.class,
+                () -> Mono.fromFuture(taking).block(Await.PATIENCE));
+        assertThat(dropped == null || !dropped.outcomeUnknown()).isTrue();
+        return dropped != null;
+    }
+
+    private static RedisClient client(ClientOptions options) {
+        return FIXTURE.client(FIXTURE.server().uri(), options);
+    }
+
+    private static void awaitAnswer(ReactiveRedisLocks locks) {
+        Await.until("the connection answers",
+                () -> locks.query(FIXTURE.freshKey()).thenReturn(true).onErrorReturn(false).block());
+    }
+
+    /** Of all operations by their name, at the same time and each on a key of its own, which ends with that name. */
+    private Map<String, LockUnavailableException> failures(ReactiveRedisLocks locks) {
+        Map<String, CompletableFuture<?>> calls = new TreeMap<>();
+        OPERATIONS.forEach((name, operation) -> calls.put(name, operation.apply(locks, key + name).toFuture()));
+        Map<String, LockUnavailableException> failures = new TreeMap<>();
+        calls.forEach((name, call) -> failures.put(name, catchThrowableOfType(LockUnavailableException.class,
+                () -> Mono.fromFuture(call).block(Await.PATIENCE))));
+        return failures;
+    }
+}
