@@ -6,7 +6,6 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
-import reactor.core.scheduler.Schedulers;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -22,8 +21,7 @@ class BlockingUseTest {
         ReactiveRedisLocks locks = ReactiveRedisLocks.create(client);
 
         // snippet: blocking
-        Mono<Integer> rows = locks.withLock("stock", lock -> Mono.fromCallable(() -> jdbcUpdate())
-                .subscribeOn(Schedulers.boundedElastic()));
+        Mono<Integer> rows = locks.withLockCallable("stock", lock -> jdbcUpdate());
         // end
 
         assertThat(rows.block(Await.PATIENCE)).isEqualTo(1);
