@@ -3,8 +3,8 @@ package io.redislock.reactor
 import io.redislock.LockLoss
 import io.redislock.LockLostException
 import io.redislock.reactor.internal.work.GuardedWork
-import io.redislock.reactor.internal.work.WorkContext
 import io.redislock.reactor.internal.work.WorkEnd
+import io.redislock.reactor.internal.work.WorkScope
 import kotlin.coroutines.ContinuationInterceptor
 import kotlin.coroutines.CoroutineContext
 import kotlinx.coroutines.CoroutineDispatcher
@@ -13,11 +13,14 @@ import kotlinx.coroutines.Job
 import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.coroutineScope
 import kotlinx.coroutines.currentCoroutineContext
+import kotlinx.coroutines.ensureActive
+import kotlinx.coroutines.isActive
 import kotlinx.coroutines.job
-import kotlinx.coroutines.reactor.ReactorContext
 import kotlinx.coroutines.withContext
 import reactor.core.Disposables
+import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
+import reactor.core.publisher.Sinks
 
 /**
  * Runs a suspending block under a lock, as `withLock` does with a publisher. It is not `withLock` around `mono { }`:
@@ -29,32 +32,62 @@ import reactor.core.publisher.Mono
  *   acquire ---- block -- the caller is cancelled -- ended ---- release ---- CancellationException
  * ```
  *
- * The release begins when the block and its children have ended, for any reason, and is always awaited. So after a
- * result the lock can mostly be handed on from any thread. After a failure or a cancel it is not handed on: a `Mono`
+ * The release begins when the block, its children and the holds on its [WorkScope] have ended, for any reason. So after
+ * a result the lock can mostly be handed on from any thread. After a failure or a cancel it is not handed on: a `Mono`
  * that was awaited then may still be in the middle of a step.
  */
 @JvmSynthetic
-internal suspend fun <T> Mono<RedisLock>.thenLocked(block: suspend CoroutineScope.(RedisLock) -> T): T {
-    val lock = checkNotNull(awaitLock()) { "busy is an error here" }
-    try {
-        val result =
-            if (lock is WorkContext) {
-                withContext(ReactorContext(lock.within(currentCoroutineContext().reactor()))) { whileHeld(lock, block) }
-            } else {
-                whileHeld(lock, block)
+internal suspend fun <T> Mono<RedisLock>.thenLocked(
+    finishOnCancel: Boolean,
+    block: suspend CoroutineScope.(RedisLock) -> T,
+): T {
+    val caller = currentCoroutineContext()
+    val scope = WorkScope(caller.reactor())
+    val lock = checkNotNull(contextWrite(scope::acquiring).awaitLock()) { "busy is an error here" }
+    val ended = Sinks.empty<Unit>()
+    scope.begin(lock) { ended.tryEmitEmpty() }
+    scope.holdEnclosing()
+    val outcome =
+        runCatching {
+            withReactorContext(scope.within(caller.reactor())) {
+                if (finishOnCancel) despiteCancel(lock, scope, block) else whileHeld(lock, Flux.empty(), block)
             }
-        val end = if (currentCoroutineContext().hasTurns()) WorkEnd.ON_ALL_THREADS else WorkEnd.ON_THIS_THREAD
-        withContext(NonCancellable) { end.followedBy(lock.release()).awaitValue() }
-        GuardedWork.lossOf(lock)?.let { throw it }
-        return result
-    } catch (failure: Throwable) {
-        try {
-            withContext(NonCancellable) { lock.release().awaitValue() }
-        } catch (other: Throwable) { // from another implementation of RedisLock: this one's release never fails
-            failure.addSuppressed(other)
         }
-        throw failure
+    scope.exit()
+    try {
+        val release =
+            when {
+                scope.isRunning -> lock.releaseAfter(ended.asMono())
+                outcome.isFailure -> lock.release()
+                caller.hasTurns() -> WorkEnd.ON_ALL_THREADS.followedBy(lock.release())
+                else -> WorkEnd.ON_THIS_THREAD.followedBy(lock.release())
+            }
+        withContext(NonCancellable) { release.awaitValue() }
+    } catch (other: Throwable) { // from another implementation of RedisLock: this one's release never fails
+        throw outcome.exceptionOrNull()?.apply { addSuppressed(other) } ?: other
     }
+    val result = outcome.getOrThrow()
+    GuardedWork.lossOf(lock)?.let { throw it }
+    return result
+}
+
+/** A hold may never end, so a loss ends the caller's wait. The release still follows: `cache` passes no cancel on. */
+private fun RedisLock.releaseAfter(holds: Mono<Unit>): Mono<Boolean> =
+    holds.then(release()).cache().or(lost().map { false }.switchIfEmpty(Mono.never()))
+
+/** Shields the block from a cancel. The loss of an enclosing lock would arrive as one, so it is watched directly. */
+private suspend fun <T> despiteCancel(
+    lock: RedisLock,
+    scope: WorkScope,
+    block: suspend CoroutineScope.(RedisLock) -> T,
+): T {
+    val outcome = runCatching { withContext(NonCancellable) { whileHeld(lock, scope.enclosingLosses(), block) } }
+    val caller = currentCoroutineContext()
+    if (!caller.isActive) {
+        outcome.onFailure { GuardedWork.logUnawaited(lock, it) }
+        caller.ensureActive()
+    }
+    return outcome.getOrThrow()
 }
 
 /**
@@ -74,10 +107,14 @@ internal suspend fun Mono<RedisLock>.awaitLock(): RedisLock? =
  * that fails when the lock is lost and thereby cancels everything. It fails on the thread that reports the loss, so
  * that a block that computes on the caller's only thread notices it too.
  */
-private suspend fun <T> whileHeld(lock: RedisLock, block: suspend CoroutineScope.(RedisLock) -> T): T =
+private suspend fun <T> whileHeld(
+    lock: RedisLock,
+    otherLosses: Flux<LockLostException>,
+    block: suspend CoroutineScope.(RedisLock) -> T,
+): T =
     coroutineScope {
         val watch = Job(coroutineContext.job)
-        val watching = Disposables.swap()
+        val watching = Disposables.composite()
         try {
             coroutineScope {
                 val work = coroutineContext.job
@@ -86,7 +123,9 @@ private suspend fun <T> whileHeld(lock: RedisLock, block: suspend CoroutineScope
                         watch.completeExceptionally(failure)
                     }
                 }
-                watching.update(lock.lost().subscribe({ end(LockLostException(lock.key(), it)) }, ::end))
+                watching.add(lock.lost().subscribe({ end(LockLostException(lock.key(), it)) }, ::end))
+                watching.add(otherLosses.subscribe(::end, ::end))
+                ensureActive()
                 lock.requireHeld()
                 block(lock)
             }

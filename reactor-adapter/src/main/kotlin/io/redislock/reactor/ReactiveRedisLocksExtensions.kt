@@ -2,10 +2,14 @@ package io.redislock.reactor
 
 import io.redislock.LockNotAcquiredException
 import io.redislock.LockOptions
+import io.redislock.reactor.internal.work.WorkScope
 import java.time.Duration
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.NonCancellable
+import kotlinx.coroutines.currentCoroutineContext
+import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.withContext
+import reactor.core.publisher.Mono
 
 /**
  * Runs [block] while holding the lock, with the default options of these locks. See the other [withLockAndAwait].
@@ -23,14 +27,15 @@ public suspend fun <T> ReactiveRedisLocks.withLockAndAwait(
  *
  * The block runs in a scope of its own, a child of the caller's, in the caller's context: its dispatcher, its elements,
  * its Reactor context. The block ends when all coroutines that it launched there have ended, clean-up included, and the
- * release begins after that. Only closing the locks releases at once. A `doFinally` of a `Mono` that the block awaits
+ * release begins after that, also when the locks are closed. A `doFinally` of a `Mono` that the block awaits
  * is no part of it, and may run later. A caller that is cancelled during the release gets the result all the same.
  * Under `Dispatchers.Unconfined`, as in suspending handlers of Spring WebFlux, the block begins on the thread of the
  * signal, mostly Lettuce's event loop, where it must not block.
  *
  * An exception of the block is thrown as it is, also if the release has a problem. An exception of a child cancels the
  * other children. Cancelling the caller, or a `withTimeout` around this call, ends the wait for the lock, or cancels
- * the block and then releases the lock.
+ * the block and then releases the lock. With [LockOptions.finishOnCancel] a block that has begun runs to its end
+ * instead; its exception is logged, and this function throws `CancellationException` after the release.
  *
  * When the lock is lost, the block is cancelled, and once it has ended `LockLostException` is thrown. The same when the
  * block has succeeded and the release then finds that the key was gone or another owner's before its time. A block that
@@ -44,7 +49,28 @@ public suspend fun <T> ReactiveRedisLocks.withLockAndAwait(
     key: String,
     options: LockOptions,
     block: suspend CoroutineScope.(RedisLock) -> T,
-): T = acquireOrFail(key, options.aroundWork()).thenLocked(block)
+): T = acquireOrFail(key, options.aroundWork()).thenLocked(options.isFinishOnCancel, block)
+
+/** As the other [withLockAsFlow] with the default options of these locks. */
+public fun <T> ReactiveRedisLocks.withLockAsFlow(key: String, block: suspend (RedisLock) -> Flow<T>): Flow<T> =
+    withLockAsFlow(key, defaults(), block)
+
+/**
+ * Emits the elements of the flow that [block] returns, `null` included, while holding the lock. The variant of
+ * [ReactiveRedisLocks.withLockMany] for coroutines.
+ *
+ * Each collection acquires the lock and runs the flow in the collector's context, without reading ahead. It ends after
+ * the flow's `finally` blocks and the release. Errors, renewal, loss and cancellation are those of [withLockAndAwait];
+ * a collector that fails or stops early, as `first` does, counts as a cancel. With [LockOptions.finishOnCancel] the
+ * remaining elements are then produced and dropped.
+ *
+ * The collector is not part of the work: it learns of a lost lock when it asks for the next element.
+ */
+public fun <T> ReactiveRedisLocks.withLockAsFlow(
+    key: String,
+    options: LockOptions,
+    block: suspend (RedisLock) -> Flow<T>,
+): Flow<T> = lockstepFlow { collector -> withLockAndAwait(key, options) { lock -> block(lock).collect(collector) } }
 
 /** As the other [acquireAndAwait] with the default options of these locks. */
 public suspend fun ReactiveRedisLocks.acquireAndAwait(key: String): RedisLock? = acquire(key).awaitLock()
@@ -113,11 +139,12 @@ public suspend fun ReactiveRedisLocks.extendAndAwait(key: String, value: String,
 public suspend fun ReactiveRedisLocks.queryAndAwait(key: String): String? = query(key).awaitValue()
 
 /**
- * The variant of [ReactiveRedisLocks.close] for coroutines. A cancelled coroutine closes and waits too, for the close
- * timeout at most.
+ * The variant of [ReactiveRedisLocks.close] for coroutines. A cancelled coroutine closes and waits too, for the drain
+ * and close timeouts at most. Under a lock it returns as soon as that lock is lost, since closing waits for the caller.
  */
 public suspend fun ReactiveRedisLocks.closeAndAwait() {
-    withContext(NonCancellable) { close().awaitValue() }
+    val ownLoss = WorkScope(currentCoroutineContext().reactor()).enclosingLosses().next().switchIfEmpty(Mono.never())
+    withContext(NonCancellable) { close().cache().or(ownLoss.then()).awaitValue() }
 }
 
 /**

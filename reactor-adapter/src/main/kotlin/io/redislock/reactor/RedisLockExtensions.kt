@@ -3,9 +3,16 @@ package io.redislock.reactor
 import io.redislock.LockLoss
 import java.time.Duration
 import kotlinx.coroutines.NonCancellable
+import kotlinx.coroutines.currentCoroutineContext
 import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.flow
 import kotlinx.coroutines.withContext
+
+/**
+ * The variant of [RedisLock.current] for coroutines: the lock that this coroutine runs under, the innermost of several.
+ * `null` outside work under a lock, and once that work has ended.
+ */
+public suspend fun currentRedisLock(): RedisLock? = RedisLock.current(currentCoroutineContext().reactor()).orElse(null)
 
 /**
  * The variant of [RedisLock.extend] for coroutines: makes the lease last at least this long from now. `false` when the

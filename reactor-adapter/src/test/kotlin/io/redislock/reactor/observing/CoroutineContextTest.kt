@@ -1,15 +1,23 @@
-package io.redislock.reactor
+package io.redislock.reactor.observing
 
 import io.micrometer.context.ContextRegistry
 import io.micrometer.observation.Observation
 import io.micrometer.observation.ObservationRegistry
 import io.micrometer.observation.contextpropagation.ObservationThreadLocalAccessor
 import io.redislock.LockLostException
-import io.redislock.reactor.TracedLocks.TRACE
+import io.redislock.reactor.HoldingDispatcher
+import io.redislock.reactor.OwnFailure
+import io.redislock.reactor.acquireAndAwait
+import io.redislock.reactor.coroutineTest
+import io.redislock.reactor.extendAndAwait
+import io.redislock.reactor.failureOf
 import io.redislock.reactor.micrometer.ObservedLocks
-import io.redislock.reactor.observing.SeenTrace
-import io.redislock.reactor.observing.TracedLocks
+import io.redislock.reactor.observing.TracedLocks.TRACE
+import io.redislock.reactor.queryAndAwait
+import io.redislock.reactor.releaseAndAwait
 import io.redislock.reactor.support.LocksFixture
+import io.redislock.reactor.takeAndAwait
+import io.redislock.reactor.withLockAndAwait
 import io.redislock.testsupport.Await
 import java.time.Duration
 import java.util.concurrent.CopyOnWriteArrayList

@@ -1,0 +1,74 @@
+package io.redislock.reactor
+
+import kotlin.coroutines.Continuation
+import kotlin.coroutines.CoroutineContext
+import kotlin.coroutines.intrinsics.startCoroutineUninterceptedOrReturn
+import kotlin.coroutines.intrinsics.suspendCoroutineUninterceptedOrReturn
+import kotlin.coroutines.jvm.internal.CoroutineStackFrame
+import kotlinx.coroutines.Job
+import kotlinx.coroutines.reactor.ReactorContext
+import reactor.util.context.Context
+
+/**
+ * Like `withContext(ReactorContext(context))`, except that [block] may emit to an enclosing `flow { }`. A flow refuses
+ * emissions from a changed context, but a block under a lock is allowed to emit, and its publishers must see the lock.
+ */
+@JvmSynthetic
+internal suspend fun <T> withReactorContext(
+    context: Context,
+    block: suspend () -> T,
+): T =
+    suspendCoroutineUninterceptedOrReturn { caller ->
+        val outer = caller.context
+        val replaces = if (outer is BlockContext) outer.replaces else outer[ReactorContext] != null
+        val inner = BlockContext(outer + ReactorContext(context), replaces)
+        block.startCoroutineUninterceptedOrReturn(Frame(caller, inner))
+    }
+
+/**
+ * Hides its [ReactorContext] from the check of a flow, and from nothing else. That check is a fold that counts the
+ * elements, and looks each one up in the collector's context.
+ *
+ * @param replaces whether the caller has a Reactor context of its own. The job is counted in its place, because it
+ *   passes the look-up for collectors both inside and outside the block.
+ */
+private class BlockContext(
+    private val actual: CoroutineContext,
+    val replaces: Boolean,
+) : CoroutineContext {
+    override fun <E : CoroutineContext.Element> get(key: CoroutineContext.Key<E>): E? = actual[key]
+
+    override fun <R> fold(
+        initial: R,
+        operation: (R, CoroutineContext.Element) -> R,
+    ): R {
+        if (initial !is Int) {
+            return actual.fold(initial, operation)
+        }
+        val count = actual.minusKey(ReactorContext).fold<R>(initial, operation)
+        val job = actual[Job]
+        return if (replaces && job != null) operation(count, job) else count
+    }
+
+    override fun plus(context: CoroutineContext): CoroutineContext = derive(actual + context)
+
+    override fun minusKey(key: CoroutineContext.Key<*>): CoroutineContext = derive(actual.minusKey(key))
+
+    override fun toString(): String = actual.toString()
+
+    private fun derive(changed: CoroutineContext): CoroutineContext =
+        if (changed[ReactorContext] === actual[ReactorContext]) BlockContext(changed, replaces) else changed
+}
+
+/** A stack frame, because coroutines walk those to restore thread locals. */
+private class Frame<T>(
+    private val caller: Continuation<T>,
+    override val context: CoroutineContext,
+) : Continuation<T>,
+    CoroutineStackFrame {
+    override val callerFrame: CoroutineStackFrame? get() = caller as? CoroutineStackFrame
+
+    override fun getStackTraceElement(): StackTraceElement? = null
+
+    override fun resumeWith(result: Result<T>) = caller.resumeWith(result)
+}
