@@ -26,8 +26,11 @@ import org.springframework.aot.hint.annotation.Reflective;
  * the lock is released. As with that annotation, a call from within the same bean does not pass the proxy, and so takes
  * no lock.
  *
+ * <p>A suspending function runs in the coroutine context of its caller, and a {@code Flow} in that of its collector.
+ * The lock is released after their {@code finally} blocks, also when they are cancelled.
+ *
  * <p>A mistake in the annotation fails the creation of the bean, which is the start of the application unless the bean
- * is lazy.
+ * is lazy. A key that cannot be made from the arguments fails that call with an {@code IllegalArgumentException}.
  *
  * <p>Durations are written as {@code 30s} or {@code PT30S}, and may be placeholders: {@code ${orders.lock-expiry}}.
  * What is not set is as in {@link io.redislock.reactor.ReactiveRedisLocks#defaults()}.
@@ -65,6 +68,19 @@ public @interface Locked {
     /**
      * {@return for jobs: whether to complete empty when the lock is busy, instead of failing} It does not wait
      * either, unless {@link #waitAtMost()} is set: else the job would run once more when the other process is done.
+     * A suspending function returns {@code null} then, so its type must be nullable or {@code Unit}.
      */
     boolean skipIfBusy() default false;
+
+    /**
+     * {@return whether to issue a fencing token even if the defaults do not} The method reads it from
+     * {@link io.redislock.reactor.RedisLock#current()}. See {@link LockOptions#fenced()}.
+     */
+    boolean fenced() default false;
+
+    /**
+     * {@return whether a method that has begun runs to its end after a cancel, even if the defaults do not say so} See
+     * {@link LockOptions#finishOnCancel()}.
+     */
+    boolean finishOnCancel() default false;
 }

@@ -13,5 +13,6 @@ final class LockedArguments extends SimpleReflectiveProcessor {
     protected void registerMethodHint(ReflectionHints hints, Method method) {
         super.registerMethodHint(hints, method);
         new BindingReflectionHintsRegistrar().registerReflectionHints(hints, method.getGenericParameterTypes());
+        hints.registerField(RemainingAdvice.CHAIN);
     }
 }

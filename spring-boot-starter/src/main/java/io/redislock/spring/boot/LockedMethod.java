@@ -5,6 +5,7 @@ import java.lang.reflect.Modifier;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiFunction;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
@@ -13,6 +14,7 @@ import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import org.springframework.aop.ProxyMethodInvocation;
@@ -32,6 +34,7 @@ import reactor.core.publisher.Mono;
 final class LockedMethod {
 
     private static final int NOT_OVERRIDABLE = Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL;
+    private static final String FLOW = "kotlinx.coroutines.flow.Flow";
     private static final Pattern WITHOUT_UNIT = Pattern.compile("\\+?0*[1-9]\\d*");
 
     private final Method method;
@@ -91,6 +94,8 @@ final class LockedMethod {
     private LockOptions options(Locked locked, LockOptions defaults) {
         LockOptions options = locked.skipIfBusy() ? defaults.noWait() : defaults;
         options = locked.name().isEmpty() ? options : options.name(locked.name());
+        options = locked.fenced() ? options.fenced() : options;
+        options = locked.finishOnCancel() ? options.finishOnCancel() : options;
         options = with(options, "expiry", locked.expiry(), LockOptions::expiry);
         options = with(options, "waitAtMost", locked.waitAtMost(), LockOptions::waitAtMost);
         options = with(options, "autoRenew", locked.autoRenew(), LockOptions::autoRenew);
@@ -117,29 +122,42 @@ final class LockedMethod {
     }
 
     /** What the caller gets instead of the method's own result. Each subscription locks, and calls the method. */
-    Object result(ProxyMethodInvocation invocation) {
-        Flux<Object> work = Flux.defer(() -> {
+    Object result(ProxyMethodInvocation invocation, Object advice) {
+        Locking locking = work -> Flux.defer(() -> {
             AtomicBoolean begun = new AtomicBoolean(); // from then on, a busy lock is one that the work wanted
             return locks.get().<Object>withLockMany(key.of(invocation.getArguments()), options.get(), lock -> {
                 begun.set(true);
-                return call(invocation);
+                return work.apply(lock);
             }).onErrorResume(LockNotAcquiredException.class,
                     busy -> skipIfBusy && !begun.get() ? Flux.empty() : Flux.error(busy));
         });
-        Publisher<Object> result = adapter != null && adapter.isMultiValue() ? work : work.singleOrEmpty();
-        return suspending || adapter == null ? result : adapter.fromPublisher(result); // Spring awaits it by itself
+        if (adapter != null && adapter.getReactiveType().getName().equals(FLOW)) {
+            LockedCoroutine coroutine = new LockedCoroutine(invocation, advice, locking);
+            return suspending ? coroutine.suspendingFlow() : coroutine.flow();
+        }
+        if (suspending || adapter == null) {
+            boolean multiValue = adapter != null && adapter.isMultiValue();
+            return new LockedCoroutine(invocation, advice, locking).suspending(multiValue);
+        }
+        Flux<Object> result = locking.around(lock -> call(invocation, adapter));
+        return adapter.fromPublisher(adapter.isMultiValue() ? result : result.singleOrEmpty());
     }
 
     /**
      * Goes on to the method, through the advice that follows. The copy of the invocation lets each subscription do so
      * from here. Some advice looks for its invocation on the thread, and this may be another one than the caller's.
      */
-    private Publisher<?> call(ProxyMethodInvocation invocation) {
+    private static Publisher<?> call(ProxyMethodInvocation invocation, ReactiveAdapter adapter) {
         try {
-            Object result = ExposeInvocationInterceptor.INSTANCE.invoke(invocation.invocableClone());
-            return suspending || adapter == null ? (Publisher<?>) result : adapter.toPublisher(result);
+            return adapter.toPublisher(ExposeInvocationInterceptor.INSTANCE.invoke(invocation.invocableClone()));
         } catch (Throwable thrown) {
             return Mono.error(thrown);
         }
+    }
+
+    /** Puts the lock of one invocation around work. */
+    interface Locking {
+
+        Flux<Object> around(Function<RedisLock, Publisher<?>> work);
     }
 }

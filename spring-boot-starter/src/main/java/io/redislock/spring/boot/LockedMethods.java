@@ -28,7 +28,7 @@ final class LockedMethods extends StaticMethodMatcherPointcutAdvisor {
         setClassFilter(this::hasLockedMethods);
         setAdvice((MethodInterceptor) invocation -> methods
                 .get(AopUtils.getMostSpecificMethod(invocation.getMethod(), invocation.getThis().getClass()))
-                .result((ProxyMethodInvocation) invocation));
+                .result((ProxyMethodInvocation) invocation, getAdvice()));
         setOrder(Ordered.LOWEST_PRECEDENCE - 1); // around transactions, which by default come last
     }
 

@@ -1,5 +1,6 @@
 package io.redislock.spring.boot;
 
+import io.redislock.reactor.RedisLock;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.stereotype.Service;
 import reactor.core.publisher.Mono;
@@ -18,6 +19,13 @@ class LockedPayments {
     @Locked("'order:' + #orderId")
     Mono<String> charge(String orderId) {
         return bank.charge(orderId);
+    }
+    // end
+
+    // snippet: locked-fenced
+    @Locked(value = "'order:' + #orderId", fenced = true)
+    Mono<Long> token(String orderId) {
+        return RedisLock.current().map(lock -> lock.fencingToken().orElseThrow());
     }
     // end
 

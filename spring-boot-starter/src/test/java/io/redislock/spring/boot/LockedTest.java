@@ -116,6 +116,8 @@ class LockedTest {
                     LockedPayments payments = context.getBean(LockedPayments.class);
 
                     assertThat(payments.charge("123").block(Await.PATIENCE)).isEqualTo("123: 1");
+                    assertThat(payments.token("123").block(Await.PATIENCE))
+                            .isLessThan(payments.token("123").block(Await.PATIENCE));
                     payments.report().block(Await.PATIENCE);
                     payments.report().block(Await.PATIENCE);
 
