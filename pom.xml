@@ -66,6 +66,8 @@
     <redislock.jit>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</redislock.jit>
     <!-- "docker", "embedded", a redis:// URI, or empty: Docker where an engine answers, else embedded. -->
     <redislock.redis/>
+    <!-- The absolute path of a server binary that the fixtures run instead of the embedded one. -->
+    <redislock.server/>
     <redislock.redis.version>7.0.15</redislock.redis.version>
     <!-- The jar with the server's program of that version. -->
     <embedded-redis.groupId>org.signal</embedded-redis.groupId>
@@ -205,6 +207,7 @@
             <systemPropertyVariables>
               <redislock.thorough>${redislock.thorough}</redislock.thorough>
               <redislock.redis>${redislock.redis}</redislock.redis>
+              <redislock.server>${redislock.server}</redislock.server>
               <redislock.redis.version>${redislock.redis.version}</redislock.redis.version>
               <redislock.expected.lettuce>${lettuce.version}</redislock.expected.lettuce>
               <redislock.expected.reactor>${reactor.version}</redislock.expected.reactor>

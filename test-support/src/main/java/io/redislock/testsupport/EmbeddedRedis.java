@@ -100,7 +100,8 @@ public final class EmbeddedRedis implements RedisServer {
 
     @Override
     public String describe() {
-        return "embedded redis-" + (sentinel ? "sentinel " : "server ") + RedisBinary.VERSION
+        return "embedded redis-" + (sentinel ? "sentinel " : "server ")
+                + (RedisBinary.GIVEN.isEmpty() ? RedisBinary.VERSION : RedisBinary.GIVEN)
                 + (isRunning() ? " (pid " + pid() + ")" : " (not running)") + " on " + HOST + ":" + port;
     }
 

@@ -25,6 +25,9 @@ final class RedisBinary {
     /** The Maven profile "redis-6" sets another one, and replaces the jar. */
     static final String VERSION = System.getProperty("redislock.redis.version", "7.0.15");
 
+    /** The path of a server binary to run instead, such as a newer Redis or Valkey; or empty. */
+    static final String GIVEN = System.getProperty("redislock.server", "").trim();
+
     private static @Nullable Path unpacked;
 
     private RedisBinary() {}
@@ -35,6 +38,13 @@ final class RedisBinary {
      * @throws IllegalStateException when there is none for this platform, or it cannot be unpacked
      */
     static synchronized Path locate() {
+        if (!GIVEN.isEmpty()) {
+            Path given = Path.of(GIVEN).toAbsolutePath();
+            if (!Files.isRegularFile(given) || !Files.isExecutable(given)) {
+                throw new IllegalStateException("-Dredislock.server: " + given + " is not an executable file");
+            }
+            return given;
+        }
         Path known = unpacked;
         // It may have been deleted since, as an old temporary file.
         if (known != null && Files.isExecutable(known)) {

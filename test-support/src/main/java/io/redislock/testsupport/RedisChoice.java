@@ -1,5 +1,7 @@
 package io.redislock.testsupport;
 
+import java.net.URI;
+
 /** Which kind of Redis the tests of this JVM run on. */
 enum RedisChoice {
 
@@ -36,7 +38,7 @@ enum RedisChoice {
     static RedisChoice ofThisJvm() {
         String wish = property();
         if (wish.isEmpty()) {
-            return ContainerRedis.engineAnswers() ? DOCKER : EMBEDDED;
+            return RedisBinary.GIVEN.isEmpty() && ContainerRedis.engineAnswers() ? DOCKER : EMBEDDED;
         }
         return of(wish);
     }

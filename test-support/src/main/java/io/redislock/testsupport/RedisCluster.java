@@ -27,6 +27,7 @@ public final class RedisCluster implements AutoCloseable {
     private static final String FAILOVER = "cluster-replica-no-failover no";
 
     private final List<EmbeddedRedis> nodes = new ArrayList<>();
+    private final List<EmbeddedRedis> removed = new ArrayList<>();
     private final String[] config;
 
     private RedisCluster(String[] config) {
@@ -199,6 +200,78 @@ public final class RedisCluster implements AutoCloseable {
         return replica;
     }
 
+    /** Starts a master without slots and its replicas, and returns the master when it can take slots. */
+    public EmbeddedRedis addShard(int replicas) {
+        EmbeddedRedis master = addMaster();
+        for (int i = 0; i < replicas; i++) {
+            addReplica(master);
+        }
+        Await.until("the new master is ready", () -> nodes.stream().allMatch(this::knowsOthers)
+                && RedisCommand.ask(master, "CLUSTER INFO").contains("cluster_state:ok"));
+        return master;
+    }
+
+    /**
+     * Moves all slots of a master to the heir, atomically if the server can, then removes the master and its replicas
+     * as {@code redis-cli --cluster del-node} does. Returns them; they keep running until they or the cluster close.
+     */
+    public List<EmbeddedRedis> removeShard(EmbeddedRedis master, EmbeddedRedis heir) {
+        List<EmbeddedRedis> shard =
+                nodes.stream().filter(node -> node == master || RedisCommand.follows(node, master)).toList();
+        for (SlotRange slots : slotsOf(master)) {
+            if (canMigrateAtomically()) {
+                migrateAtomically(slots, heir);
+            } else {
+                moveSlots(slots, heir);
+            }
+        }
+        nodes.removeAll(shard);
+        removed.addAll(shard);
+        for (EmbeddedRedis leaving : shard) {
+            // Newer servers gossip this, and then refuse it for a node they have already forgotten.
+            nodes.forEach(node -> RedisCommand.answer(node, "CLUSTER FORGET " + id(leaving)));
+            RedisCommand.order(leaving, "CLUSTER RESET SOFT");
+        }
+        return shard;
+    }
+
+    /** The slots of this master, in ascending order. */
+    public List<SlotRange> slotsOf(EmbeddedRedis master) {
+        return SlotMigration.slotsOf(master, master);
+    }
+
+    /** Whether the server has atomic slot migration, as Redis 8.4 and Valkey 9 do. */
+    public boolean canMigrateAtomically() {
+        return SlotMigration.canBeAtomic(nodes.get(0));
+    }
+
+    /** Moves slots of one master by atomic migration, and returns when all nodes know. All must answer. */
+    public void migrateAtomically(SlotRange slots, EmbeddedRedis target) {
+        new SlotMigration(ownerOf(slots), target).startAtomic(slots);
+        awaitOwner(slots, target);
+    }
+
+    /** Moves slots of one master key by key, and returns when all nodes know. All must answer. */
+    public void moveSlots(SlotRange slots, EmbeddedRedis target) {
+        new SlotMigration(ownerOf(slots), target).keyByKey(slots);
+        awaitOwner(slots, target);
+    }
+
+    private EmbeddedRedis ownerOf(SlotRange slots) {
+        return nodes.stream().filter(node -> owns(node, slots, node)).findFirst()
+                .orElseThrow(() -> new IllegalArgumentException("No single master has " + slots));
+    }
+
+    private void awaitOwner(SlotRange slots, EmbeddedRedis owner) {
+        Await.until("all know the new master of " + slots,
+                () -> nodes.stream().allMatch(witness -> owns(owner, slots, witness)));
+    }
+
+    private static boolean owns(EmbeddedRedis node, SlotRange slots, EmbeddedRedis witness) {
+        return SlotMigration.slotsOf(node, witness).stream()
+                .anyMatch(range -> range.first() <= slots.first() && slots.last() <= range.last());
+    }
+
     /** Closes a replica, and makes the other nodes forget it. */
     public void remove(EmbeddedRedis replica) {
         String id = id(replica);
@@ -245,10 +318,7 @@ public final class RedisCluster implements AutoCloseable {
     /** Moves all keys of the slot. The target serves them only to clients that were sent to it. */
     public void moveKeys(String key, EmbeddedRedis target) {
         EmbeddedRedis source = masterOf(key);
-        RedisCommand.order(source, "EVAL \""
-                + "for _, key in ipairs(redis.call('CLUSTER', 'GETKEYSINSLOT', ARGV[1], 1000000)) do"
-                + " redis.call('MIGRATE', ARGV[2], ARGV[3], key, 0, 5000) end return redis.status_reply('OK')"
-                + "\" 0 " + slot(source, key) + " " + target.host() + " " + target.port());
+        RedisCommand.order(source, new SlotMigration(source, target).migrateKeys(slot(source, key)));
     }
 
     /** Makes the target the master of the slot, and returns when all nodes know. Keys that were not moved are lost. */
@@ -270,12 +340,13 @@ public final class RedisCluster implements AutoCloseable {
         return Integer.parseInt(reply.lines().findFirst().orElseThrow().substring(1));
     }
 
-    private static String id(EmbeddedRedis node) {
+    static String id(EmbeddedRedis node) {
         return RedisCommand.answer(node, "CLUSTER MYID").split("\r\n")[1];
     }
 
     @Override
     public void close() {
         nodes.forEach(EmbeddedRedis::close);
+        removed.forEach(EmbeddedRedis::close);
     }
 }

@@ -66,6 +66,11 @@ public final class Sentinels implements AutoCloseable {
         return RedisCommand.ask(server, "SENTINEL REPLICAS " + NAME).split("role-reported\r\n\\$5\r\nslave").length - 1;
     }
 
+    /** The Sentinels, in the order of {@link #uri()}. */
+    public List<EmbeddedRedis> servers() {
+        return List.copyOf(servers);
+    }
+
     /** The URI for Lettuce, which asks the Sentinels for the primary. */
     public String uri() {
         return servers.stream()

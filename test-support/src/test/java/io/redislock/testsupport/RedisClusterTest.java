@@ -1,7 +1,5 @@
 package io.redislock.testsupport;
 
-import static org.assertj.core.api.Assertions.assertThat;
-
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.lettuce.core.cluster.api.StatefulRedisClusterConnection;
 import java.io.IOException;
@@ -13,6 +11,8 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+
+import static org.assertj.core.api.Assertions.assertThat;
 
 @Tag("thorough")
 class RedisClusterTest {
@@ -126,6 +126,20 @@ class RedisClusterTest {
         old.resume();
         assertThat(redis.replicaOf(master)).isSameAs(old);
         assertThat(redis.masterOf("key")).isSameAs(master);
+    }
+
+    @Test
+    void shardIsAddedAndRemovedWithoutLosingKeys() {
+        EmbeddedRedis old = redis.masterOf("key");
+        assertThat(RedisCommand.answer(old, "SET key value")).startsWith("+OK");
+
+        EmbeddedRedis added = redis.addShard(1);
+        redis.moveSlots(new SlotRange(12_400, 12_600), added);
+        assertThat(RedisCommand.answer(added, "GET key")).contains("value");
+
+        assertThat(redis.removeShard(added, old)).hasSize(2).allMatch(EmbeddedRedis::isRunning);
+        assertThat(RedisCommand.answer(old, "GET key")).contains("value");
+        assertThat(RedisCommand.answer(added, "GET key")).startsWith("-CLUSTERDOWN");
     }
 
     @Test
