@@ -1,5 +1,6 @@
 package io.redislock.spring.boot;
 
+import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 
@@ -39,6 +40,13 @@ final class GuardedTransaction {
 
     private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
 
+    /**
+     * Between cancelling a body and rolling back. Another thread may be about to send a statement; if the ROLLBACK
+     * overtook it, it would run in auto-commit mode. Nothing signals that the thread is done, so this is a margin of
+     * several scheduler time slices.
+     */
+    private static final Duration ROLLBACK_DELAY = Duration.ofMillis(50);
+
     private final Sinks.Empty<Void> cancellation = Sinks.empty();
     private final Sinks.Empty<Void> ended = Sinks.empty();
     private final Set<GuardedTransaction> children = ConcurrentHashMap.newKeySet();
@@ -46,6 +54,7 @@ final class GuardedTransaction {
     private final @Nullable Set<TransactionSynchronization> callerSynchronizations;
     private final Disposable hold;
     private volatile boolean cancelled;
+    private volatile boolean bodyRunning;
 
     private GuardedTransaction(WorkScope scope, ContextView caller) {
         this.parent = caller.getOrDefault(GuardedTransaction.class, null);
@@ -77,6 +86,7 @@ final class GuardedTransaction {
         try {
             transaction.subscribe(new Relay(caller));
         } catch (RuntimeException | Error fatal) { // Reactor throws these instead of signalling them
+            bodyRunning = false;
             cancel();
             end();
             throw fatal;
@@ -99,6 +109,8 @@ final class GuardedTransaction {
     private Flux<Object> failOnCancel(Publisher<Object> body, ContextView context) {
         Mono<Object> outcome = childrenEnded().then(Mono.defer(() -> cancelled ? rollBack(context) : Mono.empty()));
         return cancelled ? outcome.flux() : Flux.from(body)
+                .doFirst(() -> bodyRunning = true)
+                .doOnTerminate(() -> bodyRunning = false)
                 .takeUntilOther(cancellation.asMono())
                 .onErrorResume(failure -> outcome.then(Mono.error(failure)))
                 .concatWith(outcome);
@@ -114,10 +126,15 @@ final class GuardedTransaction {
 
     private Mono<Object> rollBack(ContextView context) {
         Set<TransactionSynchronization> synchronizations = synchronizations(context);
-        if (synchronizations != null && synchronizations != callerSynchronizations) { // not a joined transaction
-            synchronizations.add(new CommitVeto());
+        Mono<Object> failure = Mono.error(new Cancelled());
+        if (synchronizations == null || synchronizations == callerSynchronizations) { // joined: it does not end here
+            return failure;
         }
-        return Mono.error(new Cancelled());
+        synchronizations.add(new CommitVeto());
+        boolean mayWrite = bodyRunning && !context.get(TransactionContext.class).isCurrentTransactionReadOnly();
+        // A suspended transaction that goes on needs its own connection back at once.
+        boolean callerResumes = callerSynchronizations != null && (parent == null || !parent.cancelled);
+        return mayWrite && !callerResumes ? Mono.delay(ROLLBACK_DELAY).then(failure) : failure;
     }
 
     private static @Nullable Set<TransactionSynchronization> synchronizations(ContextView context) {

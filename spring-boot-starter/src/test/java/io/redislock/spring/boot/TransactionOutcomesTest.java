@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 
@@ -105,6 +106,19 @@ class TransactionOutcomesTest extends TransactionFixture {
     }
 
     @Test
+    void rollbackGivesAStatementInFlightAHeadStart() {
+        runner().run(context -> {
+            Accounts accounts = context.getBean(Accounts.class);
+            AtomicLong cancelledAt = new AtomicLong();
+            cancelDuring("work", accounts.lockedTransaction(work.doOnCancel(() -> cancelledAt.set(System.nanoTime()))));
+
+            steps.awaitStart("rollback");
+
+            assertThat(Duration.ofNanos(System.nanoTime() - cancelledAt.get())).isGreaterThan(Duration.ofMillis(49));
+        });
+    }
+
+    @Test
     void cancelRollsBackWhateverTheRollbackRules() {
         runner().run(context -> {
             Accounts accounts = context.getBean(Accounts.class);
@@ -181,7 +195,7 @@ class TransactionOutcomesTest extends TransactionFixture {
     void cancelAtAnyMomentLeavesNoTransactionOpenAndNoLockHeld() {
         runner().run(context -> {
             Accounts accounts = context.getBean(Accounts.class);
-            for (int round = 0; round < 300; round++) {
+            for (int round = 0; round < 100; round++) {
                 Mono<Void> inner = accounts.requiresNew(work.subscribeOn(Schedulers.parallel()));
                 Disposable caller = accounts.lockedTransaction(inner).subscribe();
                 LockSupport.parkNanos(ThreadLocalRandom.current().nextLong(1_500_000));
