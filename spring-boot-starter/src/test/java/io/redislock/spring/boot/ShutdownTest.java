@@ -15,11 +15,12 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.autoconfigure.task.TaskSchedulingAutoConfiguration;
+import org.springframework.boot.test.util.TestPropertyValues;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.event.ContextClosedEvent;
 import org.springframework.context.event.EventListener;
-import org.springframework.mock.env.MockEnvironment;
+import org.springframework.core.env.StandardEnvironment;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.web.bind.annotation.GetMapping;
@@ -53,13 +54,14 @@ class ShutdownTest {
 
     @Test
     void longestAwaitedPeriodApplies() {
-        MockEnvironment environment = new MockEnvironment().withProperty(AWAIT + "-period", "10s");
+        StandardEnvironment environment = new StandardEnvironment();
+        TestPropertyValues.of(AWAIT + "-period=10s").applyTo(environment);
         assertThat(AwaitTermination.period(environment)).isZero();
-        environment.setProperty(AWAIT, "true");
+        TestPropertyValues.of(AWAIT + "=true").applyTo(environment);
         assertThat(AwaitTermination.period(environment)).hasSeconds(10);
-        environment.setProperty("spring.task.execution.shutdown.await-termination", "true");
+        TestPropertyValues.of("spring.task.execution.shutdown.await-termination=true").applyTo(environment);
         assertThat(AwaitTermination.period(environment)).hasSeconds(30);
-        environment.setProperty("spring.lifecycle.timeout-per-shutdown-phase", "1m");
+        TestPropertyValues.of("spring.lifecycle.timeout-per-shutdown-phase=1m").applyTo(environment);
         assertThat(AwaitTermination.period(environment)).hasMinutes(1);
     }
 
