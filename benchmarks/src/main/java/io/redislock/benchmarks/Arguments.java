@@ -1,22 +1,22 @@
 package io.redislock.benchmarks;
 
+import io.lettuce.core.RedisURI;
+import io.redislock.benchmarks.suites.Suite;
+import io.redislock.benchmarks.suites.Suites;
+import java.net.URI;
 import java.nio.file.InvalidPathException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Iterator;
 import java.util.List;
-
-import io.lettuce.core.RedisURI;
-import io.redislock.benchmarks.suites.Suite;
-import io.redislock.benchmarks.suites.Suites;
 import org.jspecify.annotations.Nullable;
 
 /** What the command line asks for. */
 sealed interface Arguments {
 
     String USAGE = """
-            usage: benchmarks.jar SUITE [--redis URI] [--json FILE] [--seconds N]
+            usage: benchmarks.jar SUITE [--redis URI] [--json FILE] [--seconds N] [--only PART]..
                    benchmarks.jar report FILE.. [--out FOLDER]
             SUITE is one of:
             """;
@@ -58,6 +58,10 @@ sealed interface Arguments {
                 case "--redis" -> redis = uri(value(option, rest));
                 case "--json" -> json = path(value(option, rest));
                 case "--seconds" -> seconds = seconds(value(option, rest));
+                case "--only" -> {
+                    String part = value(option, rest);
+                    suites = suites.stream().map(suite -> suite.only(part)).toList();
+                }
                 default -> throw new UsageException("what is " + option + "?");
             }
         }

@@ -1,21 +1,21 @@
 package io.redislock.benchmarks;
 
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
-
-import java.nio.file.Path;
-
 import io.redislock.benchmarks.suites.Suite;
+import java.net.URI;
+import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
+
 class ArgumentsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {
-        "uncontended", "handoff", "withlock", "processes", "wakeup", "idle", "memory", "scale", "failover"
+        "uncontended", "handoff", "withlock", "processes", "wakeup", "idle", "memory", "scale", "failover", "overload"
     })
     void eachSuiteHasItsName(String name) {
         Arguments.Run run = (Arguments.Run) Arguments.of(name);
@@ -27,7 +27,7 @@ class ArgumentsTest {
 
     @Test
     void allIsEverySuite() {
-        assertThat(((Arguments.Run) Arguments.of("all")).suites()).hasSize(9);
+        assertThat(((Arguments.Run) Arguments.of("all")).suites()).hasSize(10);
     }
 
     @Test
@@ -37,6 +37,13 @@ class ArgumentsTest {
         assertThat(run.seconds()).isEqualTo(9);
         assertThat(run.json()).isEqualTo(Path.of("out.json"));
         assertThat(run.redis()).isEqualTo("redis://127.0.0.1:6380");
+    }
+
+    @Test
+    void onlyNamesWhatIsLeftToChoose() {
+        assertThatExceptionOfType(UsageException.class)
+                .isThrownBy(() -> Arguments.of("overload", "--only", "frozen-redlock", "--only", "redisson"))
+                .withMessage("--only needs one of [frozen-redlock, reactive-redis-lock], not redisson");
     }
 
     @Test
@@ -55,6 +62,7 @@ class ArgumentsTest {
             idle --seconds 0              | --seconds needs a whole number from 1, not 0
             idle --seconds soon           | --seconds needs a whole number from 1, not soon
             idle --redis localhost        | --redis needs a URI like redis://127.0.0.1:6379, not localhost
+            idle --only redisson          | the suite idle does not support --only
             report                        | report needs the JSON files of one run or more
             report a.json --json b.json   | what is --json?
             """)

@@ -1,16 +1,15 @@
 package io.redislock.benchmarks;
 
-import static org.assertj.core.api.Assertions.assertThat;
-
+import io.redislock.benchmarks.results.ResultFile;
+import io.redislock.benchmarks.results.Row;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
-
-import io.redislock.benchmarks.results.ResultFile;
-import io.redislock.benchmarks.results.Row;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+
+import static org.assertj.core.api.Assertions.assertThat;
 
 class BenchmarksTest {
 
@@ -38,6 +37,15 @@ class BenchmarksTest {
         assertThat(benchmarks.run("report", json.toString(), "--out", folder.toString())).isZero();
         assertThat(folder.resolve("performance.md")).content().contains("wakeup: p50, 1 waiter");
         assertThat(folder.resolve("performance.svg")).exists();
+    }
+
+    @Test
+    void oneOverloadScenarioRunsForOneLibrary() {
+        assertThat(benchmarks.run("overload", "--only", "held-10000", "--only", "reactive-redis-lock",
+                "--seconds", "1")).isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8)).contains("bytes/lock", " 0 of 100", " 0 keys")
+                .doesNotContain("redisson", "frozen");
     }
 
     @Test

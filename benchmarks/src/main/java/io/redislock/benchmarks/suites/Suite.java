@@ -1,5 +1,7 @@
 package io.redislock.benchmarks.suites;
 
+import io.redislock.benchmarks.UsageException;
+
 /** Measures one thing of several libraries. */
 public interface Suite {
 
@@ -11,6 +13,11 @@ public interface Suite {
 
     /** How long it measures, in seconds, unless the caller says otherwise. */
     int usualSeconds();
+
+    /** The part of this suite that {@code --only} names. */
+    default Suite only(String part) {
+        throw new UsageException("the suite " + name() + " does not support --only");
+    }
 
     void run(Bench bench);
 }

@@ -1,9 +1,8 @@
 package io.redislock.benchmarks.suites;
 
+import io.redislock.benchmarks.UsageException;
 import java.util.List;
 import java.util.stream.Collectors;
-
-import io.redislock.benchmarks.UsageException;
 
 /** The suites there are. */
 public final class Suites {
@@ -12,7 +11,7 @@ public final class Suites {
 
     private static final List<Suite> SUITES = List.of(
             new UncontendedSuite(), new HandoffSuite(), new WithLockSuite(), new ProcessesSuite(), new WakeupSuite(),
-            new IdleSuite(), new MemorySuite(), new ScaleSuite(), new FailoverSuite());
+            new IdleSuite(), new MemorySuite(), new ScaleSuite(), new FailoverSuite(), new OverloadSuite());
 
     private Suites() {}
 

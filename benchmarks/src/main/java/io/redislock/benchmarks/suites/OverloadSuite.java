@@ -1,0 +1,53 @@
+package io.redislock.benchmarks.suites;
+
+import io.redislock.benchmarks.UsageException;
+import io.redislock.benchmarks.overload.OverloadRun;
+import io.redislock.benchmarks.overload.Scenario;
+import java.util.List;
+import java.util.stream.Stream;
+
+/** What becomes of an application with a small heap when calls arrive faster than Redis answers. */
+record OverloadSuite(List<OverloadRun> runs) implements Suite {
+
+    private static final int SECONDS_OF_RUN = 60;
+
+    OverloadSuite() {
+        this(Stream.of(Scenario.values())
+                .flatMap(scenario -> scenario.libraries().stream().map(library -> new OverloadRun(scenario, library)))
+                .toList());
+    }
+
+    @Override
+    public String name() {
+        return "overload";
+    }
+
+    @Override
+    public String description() {
+        return "more calls than Redis can serve, in a heap of 256 MB: recovery, refusals and lost leases";
+    }
+
+    @Override
+    public int usualSeconds() {
+        return SECONDS_OF_RUN * runs.size();
+    }
+
+    @Override
+    public Suite only(String part) {
+        List<OverloadRun> chosen = runs.stream().filter(run -> labels(run).anyMatch(part::equals)).toList();
+        if (chosen.isEmpty()) {
+            throw new UsageException("--only needs one of "
+                    + runs.stream().flatMap(OverloadSuite::labels).distinct().sorted().toList() + ", not " + part);
+        }
+        return new OverloadSuite(chosen);
+    }
+
+    private static Stream<String> labels(OverloadRun run) {
+        return Stream.of(run.scenario().label(), run.library().label());
+    }
+
+    @Override
+    public void run(Bench bench) {
+        runs.forEach(run -> run.measure(Math.max(1, bench.seconds() / runs.size()), bench.results()));
+    }
+}
