@@ -1,6 +1,5 @@
 package io.redislock.reactor
 
-import io.redislock.LockLostException
 import io.redislock.reactor.support.VirtualLocks
 import kotlin.coroutines.ContinuationInterceptor
 import kotlinx.coroutines.CancellationException
