@@ -79,6 +79,15 @@ public interface LockListener {
     }
 
     /**
+     * A call was refused because too many are pending. For an acquisition, {@link #unavailable} follows.
+     *
+     * @param name {@link LockOptions#name(String)}
+     * @param key the key as the caller gave it
+     */
+    default void refused(String name, String key) {
+    }
+
+    /**
      * The caller cancelled before there was an outcome.
      *
      * @param name {@link LockOptions#name(String)}

@@ -6,7 +6,6 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.stream.Stream;
-
 import org.junit.jupiter.api.Named;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -28,7 +27,7 @@ class LockListenerTest {
     void thereIsAMethodForEachEvent() {
         assertThat(events().map(Named::getName)).containsExactlyInAnyOrder("acquired", "busyAttempt", "waiting",
                 "waitEnded", "notAcquired", "unavailable", "abandoned", "extended", "suspect", "lost", "released",
-                "releaseFailed");
+                "releaseFailed", "refused");
     }
 
     @ParameterizedTest

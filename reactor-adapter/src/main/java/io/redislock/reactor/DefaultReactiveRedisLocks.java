@@ -13,6 +13,7 @@ import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.waiting.LockTable;
+import io.redislock.reactor.internal.waiting.PendingCalls;
 import io.redislock.reactor.internal.waiting.Waiter;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -39,8 +40,9 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     DefaultReactiveRedisLocks(LockStore store, OwnerTokens tokens, LeaseClock clock, @Nullable Scheduler signals,
             LocksSettings settings) {
         Closing phases = new Closing();
-        this.table = new LockTable(store, clock, phases);
-        this.environment = new LockEnvironment(store, tokens, clock, signals, new SafeListener(settings.listeners()),
+        LockListener listener = new SafeListener(settings.listeners());
+        this.table = new LockTable(store, clock, phases, new PendingCalls(settings.maxPending(), listener));
+        this.environment = new LockEnvironment(store, tokens, clock, signals, listener,
                 settings.fencingRetention(), table, phases, new Deadlines(clock::nanoTime));
         this.scheduler = settings.scheduler();
         this.keyPrefix = settings.keyPrefix();

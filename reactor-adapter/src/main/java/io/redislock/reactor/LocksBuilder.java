@@ -26,6 +26,7 @@ import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
@@ -35,14 +36,13 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
-import reactor.util.retry.Retry;
 
 /** Collects the settings and connects. */
 final class LocksBuilder implements ReactiveRedisLocks.Builder {
 
-    /** Of which a server has a quarter. */
-    private static final Duration CONNECTING_TRY = Duration.ofSeconds(4);
-    private static final long MOST_CONNECTING_TRIES = 15;
+    /** How long a majority of servers may take to connect, unless the command timeout is longer. */
+    private static final Duration CONNECTING = Duration.ofSeconds(15);
+    private static final Duration CONNECTING_CHECK = Duration.ofSeconds(1);
 
     private final Function<LocksBuilder, OwnConnections> access;
     /** Independent ones, or none. */
@@ -51,6 +51,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
     private String keyPrefix = "";
     private LockOptions defaults = LockOptions.defaults();
     private final List<LockListener> listeners = new ArrayList<>();
+    private int maxPending = LocksSettings.MAX_PENDING;
     private Duration drainTimeout = Duration.ZERO;
     private Duration closeTimeout = LocksSettings.CLOSE_TIMEOUT;
     private Duration fencingRetention = LocksSettings.FENCING_RETENTION;
@@ -138,6 +139,15 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
         return this;
     }
 
+    @Override
+    public ReactiveRedisLocks.Builder maxPending(int maxPending) {
+        if (maxPending < 1) {
+            throw new IllegalArgumentException("maxPending must be positive: " + maxPending);
+        }
+        this.maxPending = maxPending;
+        return this;
+    }
+
     private static Duration zeroOrMore(String name, Duration timeout) {
         if (Objects.requireNonNull(timeout, name).isNegative()) {
             throw new IllegalArgumentException(name + " must not be negative: " + timeout);
@@ -172,6 +182,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
         settings.keyPrefix = keyPrefix;
         settings.defaults = defaults;
         settings.listeners.addAll(listeners);
+        settings.maxPending = maxPending;
         settings.drainTimeout = drainTimeout;
         settings.closeTimeout = closeTimeout;
         settings.fencingRetention = fencingRetention;
@@ -200,9 +211,11 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
                 return use.on(own.connectingLater(use::opened));
             }).toList());
             ReactiveRedisLocks made = locks(store, tokens, all.get(0));
-            return store.query(LockKey.of(keyPrefix, OwnConnection.UNUSED_KEY), CONNECTING_TRY)
-                    .retryWhen(Retry.max(MOST_CONNECTING_TRIES).filter(failure -> // else connecting has failed
-                            failure instanceof StoreFailure known && known.isTimeout()))
+            Duration timeout = Collections.max(List.of(CONNECTING, defaults.commandTimeout()));
+            LockKey unused = LockKey.of(keyPrefix, OwnConnection.UNUSED_KEY);
+            Mono<Void> refused = Mono.delay(CONNECTING_CHECK)
+                    .mapNotNull(tick -> store.unreachable(unused, timeout)).repeat().next().flatMap(Mono::error);
+            return Mono.firstWithSignal(store.query(unused, timeout), refused)
                     .then(Mono.just(made))
                     .onErrorResume(StoreFailure.class, failure -> made.close().then(Mono.error(
                             new RedisConnectionException(failure.getMessage(), failure.getCause()))));
@@ -244,6 +257,6 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
 
     LocksSettings settings() {
         return new LocksSettings(keyPrefix, defaults, listeners, scheduler, fencingRetention, drainTimeout,
-                closeTimeout);
+                closeTimeout, maxPending);
     }
 }

@@ -13,8 +13,10 @@ import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.waiting.LockTable;
+import io.redislock.reactor.internal.waiting.SingleCall;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
+import java.util.Optional;
 import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
@@ -46,11 +48,14 @@ final class LowLevelOperations {
         private final LockKey key;
         private final String value;
         private final Duration expiry;
+        private final SingleCall<Answer<TakeReply>> call;
 
         Taking(LockKey key, String value, Duration expiry) {
             this.key = key;
             this.value = value;
             this.expiry = expiry;
+            this.call = new SingleCall<>(defaults,
+                    left -> ifOpen(key, environment.store().take(key, value, expiry, left)));
         }
 
         @Override
@@ -59,7 +64,7 @@ final class LowLevelOperations {
                     .map(answer -> taken(key, answer))
                     .onErrorMap(StoreFailure.class, failure -> {
                         failure.lateReply()
-                                .filter(TakeReply.TAKEN::equals)
+                                .filter(late -> late.reply() == TakeReply.TAKEN)
                                 .contextWrite(context)
                                 .subscribe(late -> releaseTaken(key, value, expiry, context));
                         environment.closing().whenOver(failure, () -> { }); // so that closing waits for the late reply
@@ -69,7 +74,12 @@ final class LowLevelOperations {
 
         private Mono<Answer<TakeReply>> sent(ContextView context) {
             return environment.closing().refusesLock(WorkScope.encloses(context)) ? Mono.error(Unavailable.closed(key))
-                    : ifOpen(key, environment.store().take(key, value, expiry, timeout));
+                    : ifOpen(key, Mono.defer(() -> call.run(table, key, false)));
+        }
+
+        @Override
+        public void cancelled() {
+            call.withdraw();
         }
 
         @Override
@@ -146,9 +156,36 @@ final class LowLevelOperations {
     }
 
     Mono<String> query(LockKey key) {
-        return environment.scheduled(ifOpen(key, environment.store().query(key, timeout)
-                        .flatMap(answer -> Mono.justOrEmpty(answer.reply())))
-                .onErrorMap(failure -> Unavailable.unavailable(key, failure)));
+        return new MonoDiscardOnCancel<>(() -> new Querying(key), environment.scheduler());
+    }
+
+    /** Goes ahead of acquisitions that wait for the window, because health checks are queries. */
+    private final class Querying implements MonoDiscardOnCancel.Source<String> {
+
+        private final LockKey key;
+        private final SingleCall<Answer<Optional<String>>> call;
+
+        Querying(LockKey key) {
+            this.key = key;
+            this.call = new SingleCall<>(defaults, left -> environment.store().query(key, left));
+        }
+
+        @Override
+        public Mono<String> run() {
+            return ifOpen(key, Mono.defer(() -> call.run(table, key, true)))
+                    .flatMap(answer -> Mono.justOrEmpty(answer.reply()))
+                    .onErrorMap(failure -> Unavailable.unavailable(key, failure));
+        }
+
+        @Override
+        public void cancelled() {
+            call.withdraw();
+        }
+
+        @Override
+        public void abandon(String value, ContextView context) {
+            // nothing to clean up
+        }
     }
 
     /** The server does not report what this process writes itself. */
@@ -163,7 +200,7 @@ final class LowLevelOperations {
             if (environment.closing().isClosed()) {
                 return Mono.error(Unavailable.closed(key));
             }
-            StoreFailure unreachable = environment.store().unreachable(key);
+            StoreFailure unreachable = environment.store().unreachable(key, timeout);
             return unreachable == null ? command : Mono.error(unreachable);
         });
     }

@@ -528,6 +528,18 @@ public interface ReactiveRedisLocks {
         }
 
         /**
+         * How many calls may wait for a lock or for Redis at a time. Further acquisitions, and calls of {@link #take}
+         * and {@link #query}, fail at once with {@link io.redislock.LockUnavailableException}. Held locks do not count,
+         * and renewals and releases are never refused.
+         *
+         * @param maxPending positive; by default one for each 1.5 KB of the maximum heap
+         * @return this builder
+         */
+        default Builder maxPending(int maxPending) {
+            throw new UnsupportedOperationException(getClass().getName() + " has no maxPending");
+        }
+
+        /**
          * Connects now and blocks for it. Throws as {@link ReactiveRedisLocks#create} does.
          *
          * @return the locks, connected

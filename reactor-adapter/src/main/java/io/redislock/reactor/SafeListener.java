@@ -61,6 +61,11 @@ final class SafeListener implements LockListener {
     }
 
     @Override
+    public void refused(String name, String key) {
+        report(listener -> listener.refused(name, key));
+    }
+
+    @Override
     public void abandoned(String name, String key, Duration waited) {
         report(listener -> listener.abandoned(name, key, waited));
     }

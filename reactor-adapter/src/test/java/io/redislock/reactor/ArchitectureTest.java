@@ -49,8 +49,9 @@ class ArchitectureTest {
         "lettuce.cluster,    lettuce.connection lettuce.command store operator time",
         "lettuce.connection, lettuce.command store operator time",
         "lettuce.command,    store",
-        "store.quorum,       store",
-        "store,", "operator,", "time,"})
+        "store.quorum,       store time",
+        "store,              operator time",
+        "operator,", "time,"})
     void eachPackageKnowsOnlyThoseBelow(String name, String below) {
         String[] allowed = Stream.of((below == null ? name : name + " " + below).split(" "))
                 .map(INTERNAL::concat).toArray(String[]::new);

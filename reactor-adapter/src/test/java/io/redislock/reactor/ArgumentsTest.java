@@ -15,7 +15,6 @@ import io.redislock.reactor.internal.holding.LockEnvironment;
 import io.redislock.reactor.internal.holding.OwnedKey;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Deadlines;
-import io.redislock.reactor.internal.waiting.LockTable;
 import java.lang.reflect.Proxy;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -253,8 +252,7 @@ class ArgumentsTest {
         LeaseClock clock = LeaseClock.system();
         Closing closing = new Closing();
         LockEnvironment environment = new LockEnvironment(UNUSED, new OwnerTokens(new SecureRandom()), clock, null,
-                new SafeListener(List.of()), FINE, new LockTable(UNUSED, clock, closing), closing,
-                new Deadlines(clock::nanoTime));
+                new SafeListener(List.of()), FINE, null, closing, new Deadlines(clock::nanoTime));
         OwnedKey owned = new OwnedKey(LockKey.of("", "key"), "value", OPTIONS, false);
         return new LockHandle(new HeldLease(environment, owned,
                 Validity.ofCommandSentNow(clock, FINE), AcquireReply.NO_FENCING_TOKEN));

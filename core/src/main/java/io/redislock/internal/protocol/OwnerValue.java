@@ -7,12 +7,12 @@ public final class OwnerValue {
     }
 
     /**
-     * Refuses {@code null}, an empty value, and unpaired surrogates (two different owners would look alike).
+     * Refuses {@code null}, an empty or huge value, and unpaired surrogates (two different owners would look alike).
      *
      * @return the same value
      */
     public static String require(String value) {
-        WireText.requireEncodable("value", value);
+        WireText.requireValue("value", value);
         return value;
     }
 }

@@ -9,21 +9,31 @@ import java.util.Objects;
 public final class WireText {
 
     private static final int SHOWN = 64;
+    /** Lettuce needs several times as much direct memory to encode a value. */
+    private static final int MAX_VALUE_BYTES = 32 << 20;
 
     private WireText() {
     }
 
     /**
-     * Refuses {@code null} and unpaired surrogates.
+     * Refuses {@code null}, unpaired surrogates, and more than a value may have.
      *
      * @param argument the caller's name for the text, for the message
      * @return the same text
      */
     public static String requireEncodableOrEmpty(String argument, String text) {
         if (!Objects.requireNonNull(text, argument).isEmpty()) {
-            requireEncodable(argument, text);
+            requireValue(argument, text);
         }
         return text;
+    }
+
+    /** The same, and refuses empty text. */
+    static void requireValue(String argument, String text) {
+        if (Objects.requireNonNull(text, argument).length() > MAX_VALUE_BYTES
+                || requireEncodable(argument, text) > MAX_VALUE_BYTES) {
+            throw new IllegalArgumentException(argument + " must have at most " + MAX_VALUE_BYTES + " UTF-8 bytes");
+        }
     }
 
     /**

@@ -27,6 +27,7 @@ final class LockMeters {
     private final Counter suspect;
     private final Map<LockLoss, Counter> losses = new EnumMap<>(LockLoss.class);
     private final Counter releaseFailures;
+    private final Counter refusals;
 
     LockMeters(MeterRegistry registry, String lock) {
         level = LockLevel.of(registry, lock);
@@ -46,6 +47,10 @@ final class LockMeters {
         }
         releaseFailures = Counter.builder("redislock.release.failures")
                 .description("Releases that Redis did not confirm in time")
+                .tag(LOCK, lock)
+                .register(registry);
+        refusals = Counter.builder("redislock.refusals")
+                .description("Calls that were refused because too many were pending")
                 .tag(LOCK, lock)
                 .register(registry);
         Gauge.builder("redislock.held", level, LockLevel::held)
@@ -90,6 +95,10 @@ final class LockMeters {
 
     void unavailable(Duration waited) {
         unavailable.record(waited);
+    }
+
+    void refused() {
+        refusals.increment();
     }
 
     void abandoned(Duration waited) {

@@ -25,6 +25,7 @@ import java.util.concurrent.ConcurrentMap;
  * <tr><td>{@code redislock.losses}</td><td>counter</td>
  *     <td>{@code reason}: expired, deleted, taken_over, max_hold_reached, closed</td></tr>
  * <tr><td>{@code redislock.release.failures}</td><td>counter</td><td></td></tr>
+ * <tr><td>{@code redislock.refusals}</td><td>counter</td><td></td></tr>
  * </table>
  *
  * <p>The tag {@code lock} is {@link io.redislock.LockOptions#name(String)}, never the key: the number of keys has no
@@ -66,6 +67,11 @@ public final class MicrometerLockListener implements LockListener {
     @Override
     public void unavailable(String name, String key, Duration waited, LockUnavailableException failure) {
         meters(name).unavailable(waited);
+    }
+
+    @Override
+    public void refused(String name, String key) {
+        meters(name).refused();
     }
 
     @Override

@@ -132,7 +132,7 @@ class ReleasePolicyTest {
 
         virtual.pass(Duration.ofMinutes(1));
 
-        assertThat(virtual.store.releases()).isEqualTo(2);
+        assertThat(virtual.store.releases()).isEqualTo(1);
         assertThat(events.names()).containsExactly("acquired", "releaseFailed", "released");
     }
 

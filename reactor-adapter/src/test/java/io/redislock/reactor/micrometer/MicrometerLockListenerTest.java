@@ -64,6 +64,7 @@ class MicrometerLockListenerTest {
                 "redislock.losses", List.of("lock=orders,reason=closed", "lock=orders,reason=deleted",
                         "lock=orders,reason=expired", "lock=orders,reason=max_hold_reached",
                         "lock=orders,reason=taken_over"),
+                "redislock.refusals", List.of("lock=orders"),
                 "redislock.release.failures", List.of("lock=orders")));
     }
 

@@ -1,6 +1,7 @@
 package io.redislock.reactor.waiting;
 
 import io.lettuce.core.ClientOptions;
+import io.lettuce.core.RedisBusyException;
 import io.lettuce.core.ScriptOutputType;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -16,9 +17,9 @@ import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
-import reactor.core.publisher.Mono;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 /** News that a broken connection did not bring: whoever waits has the lock all the same, long before its schedule. */
 class WakeUpReconnectTest {
@@ -167,8 +168,7 @@ class WakeUpReconnectTest {
     }
 
     private boolean isBusy() {
-        return locks.query("unused").thenReturn("").onErrorResume(refused -> Mono.just(refused.getMessage()))
-                .block(Await.PATIENCE).contains("BUSY");
+        return catchThrowable(FIXTURE.redis()::ping) instanceof RedisBusyException;
     }
 
     /** The connection is up for some moments before tracking is, and what waited to be sent comes in between. */

@@ -24,6 +24,7 @@ import reactor.core.scheduler.Schedulers;
  * @param closeTimeout How long closing waits for what is under way when the application stops.
  * @param drainTimeout How long running work may finish at shutdown before it is cancelled. Unless set, the
  * await-termination period of Spring's tasks, or else zero.
+ * @param maxPending How many calls may wait for a lock or for Redis. Unless set, it follows the maximum heap.
  * @param name Name of locks in metrics: the value of their tag "lock".
  * @param expiry How long a key lives on the server unless it is extended or released.
  * @param maxRetries How often a busy lock is asked for again. Unbounded unless set.
@@ -47,6 +48,7 @@ record RedisLockProperties(
         @Nullable String keyPrefix,
         @Nullable Duration closeTimeout,
         @Nullable Duration drainTimeout,
+        @Nullable Integer maxPending,
         @Nullable String name,
         @Nullable Duration expiry,
         @Nullable Long maxRetries,
@@ -68,6 +70,7 @@ record RedisLockProperties(
     void applyTo(ReactiveRedisLocks.Builder builder) {
         with(builder, "key-prefix", keyPrefix, ReactiveRedisLocks.Builder::keyPrefix);
         with(builder, "close-timeout", closeTimeout, ReactiveRedisLocks.Builder::closeTimeout);
+        with(builder, "max-pending", maxPending, ReactiveRedisLocks.Builder::maxPending);
         with(builder, "drain-timeout", drainTimeout, ReactiveRedisLocks.Builder::drainTimeout);
         with(builder, "fencing-retention", fencingRetention, ReactiveRedisLocks.Builder::fencingRetention);
         if (blockingWork) {

@@ -26,7 +26,7 @@ class MetadataTest {
                 "redislock.command-timeout", "redislock.enabled", "redislock.expiry", "redislock.fail-fast",
                 "redislock.fenced", "redislock.fencing-retention", "redislock.jitter", "redislock.key-prefix",
                 "redislock.max-retries", "redislock.max-retry-delay", "redislock.name", "redislock.problem-details",
-                "redislock.retry-delay", "redislock.wait-at-most", "redislock.drain-timeout",
+                "redislock.retry-delay", "redislock.wait-at-most", "redislock.drain-timeout", "redislock.max-pending",
                 "redislock.finish-on-cancel");
         assertThat(properties.values()).allSatisfy(property -> {
             assertThat(property.get("type")).asString().startsWith("java.");

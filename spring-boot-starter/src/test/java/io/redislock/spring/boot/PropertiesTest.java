@@ -104,7 +104,7 @@ class PropertiesTest {
     @ParameterizedTest
     @CsvSource({"expiry, 2ms", "expiry, -1s", "max-retries, -1", "retry-delay, 0s", "max-retry-delay, 0s",
         "jitter, 1.5", "wait-at-most, -1s", "command-timeout, 0s", "auto-renew, -1s", "name, ' '", "close-timeout, -1s",
-        "fencing-retention, 0s", "drain-timeout, -1s",
+        "fencing-retention, 0s", "drain-timeout, -1s", "max-pending, 0",
         "key-prefix, \ud800"})
     void aValueThatTheLibraryRefusesFailsAtStartUpWithTheNameOfItsProperty(String property, String value) {
         Contexts.on(RedisServer.shared()).withPropertyValues("redislock." + property + "=" + value).run(context -> {

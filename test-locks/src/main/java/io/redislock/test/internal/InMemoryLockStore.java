@@ -1,5 +1,16 @@
 package io.redislock.test.internal;
 
+import io.redislock.internal.lease.LeaseClock;
+import io.redislock.internal.protocol.AcquireReply;
+import io.redislock.internal.protocol.LockKey;
+import io.redislock.internal.protocol.OwnedReply;
+import io.redislock.internal.protocol.OwnerToken;
+import io.redislock.internal.protocol.TakeReply;
+import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.Fencing;
+import io.redislock.reactor.internal.store.KeyWatcher;
+import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.StoreFailure;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -12,18 +23,6 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Supplier;
-
-import io.redislock.internal.lease.LeaseClock;
-import io.redislock.internal.protocol.AcquireReply;
-import io.redislock.internal.protocol.LockKey;
-import io.redislock.internal.protocol.OwnedReply;
-import io.redislock.internal.protocol.OwnerToken;
-import io.redislock.internal.protocol.TakeReply;
-import io.redislock.reactor.internal.store.Answer;
-import io.redislock.reactor.internal.store.Fencing;
-import io.redislock.reactor.internal.store.KeyWatcher;
-import io.redislock.reactor.internal.store.LockStore;
-import io.redislock.reactor.internal.store.StoreFailure;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
@@ -95,7 +94,7 @@ public final class InMemoryLockStore implements LockStore {
     }
 
     @Override
-    public @Nullable StoreFailure unreachable(LockKey key) {
+    public @Nullable StoreFailure unreachable(LockKey key, Duration timeout) {
         return unreachable ? StoreFailure.withoutEffect("Redis cannot be reached", null) : null;
     }
 
@@ -354,22 +353,22 @@ public final class InMemoryLockStore implements LockStore {
         if (latency.compareTo(timeout) < 0) {
             return Mono.delay(latency).thenReturn(answer);
         }
-        Sinks.One<T> late = Sinks.one();
-        Mono.delay(latency).subscribe(tick -> late.tryEmitValue(answer.reply()));
+        Sinks.One<Answer<T>> late = Sinks.one();
+        Mono.delay(latency).subscribe(tick -> late.tryEmitValue(answer));
         return Mono.delay(timeout).then(Mono.error(() -> StoreFailure.timedOut("no reply", null, true,
                 late.asMono().then(), late.asMono())));
     }
 
     private <T> Mono<Answer<T>> whenItRuns(Supplier<T> command, Duration timeout) {
-        Sinks.One<T> reply = Sinks.one();
+        Sinks.One<Answer<T>> reply = Sinks.one();
         late.add(() -> {
             T replied;
             synchronized (this) {
                 replied = command.get();
             }
-            reply.tryEmitValue(replied);
+            reply.tryEmitValue(new Answer<>(replied, false));
         });
-        return reply.asMono().map(value -> new Answer<>(value, false)).timeout(timeout, Mono.error(() ->
+        return reply.asMono().timeout(timeout, Mono.error(() ->
                 StoreFailure.timedOut("no reply", null, true, reply.asMono().then(), reply.asMono())));
     }
 

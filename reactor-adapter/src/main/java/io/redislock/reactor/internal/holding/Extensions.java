@@ -131,7 +131,7 @@ final class Extensions {
                 return;
             }
             Validity ifDone = Validity.ofCommandSentNow(held.environment().clock(), expiry);
-            StoreFailure unreachable = held.environment().store().unreachable(held.owned().key());
+            StoreFailure unreachable = held.environment().store().unreachable(held.owned().key(), timeout);
             if (unreachable != null) {
                 failed(unreachable, ifDone);
                 return;
@@ -179,8 +179,8 @@ final class Extensions {
                     if (!awaitLateReply) {
                         fail(failure);
                     }
-                    store.lateReply().subscribe(reply ->
-                            outcome.tryEmitValue(decide((OwnedReply) reply, ifDone)));
+                    store.lateReply().subscribe(late ->
+                            outcome.tryEmitValue(decide((OwnedReply) late.reply(), ifDone)));
                     store.over().subscribe(null, null, () -> fail(failure)); // if there was no reply
                 } else {
                     fail(failure);

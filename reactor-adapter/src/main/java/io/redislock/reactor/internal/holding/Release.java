@@ -93,6 +93,7 @@ public final class Release implements CoreSubscriber<Answer<OwnedReply>> {
     private final long startNanos;
     private volatile int reported;
     private volatile int ended;
+    private volatile boolean copyInFlight;
     private long retries;
     private boolean earlierMayHaveRun;
 
@@ -138,7 +139,12 @@ public final class Release implements CoreSubscriber<Answer<OwnedReply>> {
         if (ended != 0) {
             return;
         }
-        StoreFailure unreachable = environment.store().unreachable(owned.key());
+        if (copyInFlight) { // another would only queue up behind it
+            tryLater();
+            return;
+        }
+        Duration timeout = owned.options().commandTimeout();
+        StoreFailure unreachable = environment.store().unreachable(owned.key(), timeout);
         if (unreachable != null) { // Lettuce would keep each command until it is connected again
             if (awaited) {
                 report(Outcome.UNANSWERED); // the caller need not wait for what is tried in vain
@@ -146,7 +152,6 @@ public final class Release implements CoreSubscriber<Answer<OwnedReply>> {
             onError(unreachable);
             return;
         }
-        Duration timeout = owned.options().commandTimeout();
         Duration left = leaveFor.minus(elapsed());
         LockEnvironment.send(left.toMillis() > 0 ? environment.store().extend(owned.key(), owned.value(), left, timeout)
                 : environment.store().release(owned.key(), owned.value(), timeout), this);
@@ -181,12 +186,19 @@ public final class Release implements CoreSubscriber<Answer<OwnedReply>> {
             return;
         }
         earlierMayHaveRun |= unanswered.outcomeUnknown();
-        // Else a server that is slower than the timeout would get copy after copy.
-        unanswered.lateReply().subscribe(late -> onNext(new Answer<>((OwnedReply) late, true)));
+        unanswered.lateReply().subscribe(late -> onNext(new Answer<>((OwnedReply) late.reply(), late.resent())));
+        if (unanswered.outcomeUnknown()) {
+            copyInFlight = true;
+            unanswered.over().subscribe(null, null, () -> copyInFlight = false);
+        }
         if (retries == 0) {
             limitTheWait();
         }
-        if (!schedule(this::start, Backoff.delay(REPEATED, retries++))) {
+        tryLater();
+    }
+
+    private void tryLater() {
+        if (isOver() || !schedule(this::start, Backoff.delay(REPEATED, retries++))) {
             giveUp();
         }
     }

@@ -16,6 +16,7 @@ import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.store.Window;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -44,8 +45,13 @@ public final class LettuceLockStore implements LockStore {
     }
 
     @Override
-    public @Nullable StoreFailure unreachable(LockKey key) {
-        return connections.to(key.onTheWire()).unreachable();
+    public @Nullable StoreFailure unreachable(LockKey key, Duration timeout) {
+        return connections.to(key.onTheWire()).unreachable(timeout);
+    }
+
+    @Override
+    public Window window(LockKey key) {
+        return connections.to(key.onTheWire()).window();
     }
 
     @Override

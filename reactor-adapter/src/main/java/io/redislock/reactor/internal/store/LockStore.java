@@ -34,8 +34,15 @@ public interface LockStore {
     /**
      * Why commands for this key fail at present, if that is known before they are sent; {@code null} when they may
      * succeed.
+     *
+     * @param timeout that of the caller, for whom a shorter silence is only a pause
      */
-    default @Nullable StoreFailure unreachable(LockKey key) {
+    default @Nullable StoreFailure unreachable(LockKey key, Duration timeout) {
+        return null;
+    }
+
+    /** What bounds the acquisitions in flight to the server of this key; {@code null} when nothing needs to. */
+    default @Nullable Window window(LockKey key) {
         return null;
     }
 

@@ -14,10 +14,10 @@ public final class StoreFailure extends RuntimeException {
     private final boolean timeout;
     private final boolean outcomeUnknown;
     private final transient Mono<Void> over;
-    private final transient Mono<?> lateReply;
+    private final transient Mono<? extends Answer<?>> lateReply;
 
     private StoreFailure(String message, @Nullable Throwable cause, boolean timeout, boolean outcomeUnknown,
-            Mono<Void> over, Mono<?> lateReply) {
+            Mono<Void> over, Mono<? extends Answer<?>> lateReply) {
         super(message, cause, false, false);
         this.timeout = timeout;
         this.outcomeUnknown = outcomeUnknown;
@@ -43,7 +43,7 @@ public final class StoreFailure extends RuntimeException {
      * @param lateReply emits the reply if it still comes, which may be after that
      */
     public static StoreFailure timedOut(String message, @Nullable Throwable cause, boolean mayHaveRun, Mono<Void> over,
-            Mono<?> lateReply) {
+            Mono<? extends Answer<?>> lateReply) {
         return new StoreFailure(message, cause, true, mayHaveRun, over, lateReply);
     }
 
@@ -66,7 +66,7 @@ public final class StoreFailure extends RuntimeException {
     }
 
     /** Emits the reply if it still comes. Otherwise completes empty, or never. */
-    public Mono<?> lateReply() {
+    public Mono<? extends Answer<?>> lateReply() {
         return lateReply;
     }
 }

@@ -335,6 +335,8 @@ final class LockEntry {
                 waiters.schedule(first, first.nextDueNanos(now));
             }
             sleep(now);
+        } else if (attempt != null) {
+            steps.send(attempt::withdraw);
         }
     }
 
@@ -376,7 +378,9 @@ final class LockEntry {
         }
         Attempt made = new Attempt(this, first, timeouts.left(first, now));
         attempt = made;
-        steps.send(made::send);
+        // Several waiters go first: each new attempt has only the rest of a timeout, and would never reach the front.
+        boolean urgent = waiters.size() > 1;
+        steps.send(() -> made.enter(table.window(first.key()), urgent));
     }
 
     /** Sets the one timer of the key. A timer that is too early is not moved: it is set again when it fires. */
@@ -443,6 +447,8 @@ final class LockEntry {
             if (mayBeFree && waiter == first) {
                 waiters.await(waiter); // the answer is to a caller who has left, and may be from before this one came
                 wakeUps().askAgain(now);
+            } else if (!held && Duration.ZERO.equals(holderRemaining) && waiter.repeatsLastAttempt(now)) {
+                waiters.await(waiter); // the key is free by now, as after a split vote
             } else {
                 fruitless(waiter, now);
             }

@@ -9,6 +9,7 @@ import io.redislock.reactor.internal.holding.HolderRelease;
 import io.redislock.reactor.internal.holding.LeaseEvents;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.Window;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -16,6 +17,7 @@ import java.util.function.Consumer;
 import java.util.function.ObjIntConsumer;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The entries of all keys that this process wants or holds. It passes the events of a key on to its entry. Closing
@@ -33,8 +35,10 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
     private final long originNanos;
     private final Map<String, LockEntry> entries = new ConcurrentHashMap<>();
     private final Closing closing;
+    private final PendingCalls pending;
 
-    public LockTable(LockStore store, LeaseClock clock, Closing closing) {
+    public LockTable(LockStore store, LeaseClock clock, Closing closing, PendingCalls pending) {
+        this.pending = pending;
         this.closing = closing;
         this.store = store;
         this.clock = clock;
@@ -52,6 +56,14 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
     }
 
     // ---- callers and holders --------------------------------------------------------------------------------------
+
+    PendingCalls pending() {
+        return pending;
+    }
+
+    @Nullable Window window(LockKey key) {
+        return store.window(key);
+    }
 
     void join(Waiter waiter) {
         String key = waiter.key().onTheWire();

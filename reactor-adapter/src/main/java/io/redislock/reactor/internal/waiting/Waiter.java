@@ -41,6 +41,7 @@ public final class Waiter extends Mono<HeldLease> {
     private @Nullable CoreSubscriber<? super HeldLease> actual;
     private volatile boolean cancelled;
     private boolean nested;
+    private boolean pending;
 
     /** These five belong to the {@link WaitQueue}. */
     @Nullable Waiter previous;
@@ -51,6 +52,7 @@ public final class Waiter extends Mono<HeldLease> {
 
     private long attempts;
     private long retries;
+    private long repeatsUntilNanos = LockTable.NEVER;
     private boolean waitingReported;
 
     /**
@@ -73,11 +75,14 @@ public final class Waiter extends Mono<HeldLease> {
         actual = subscriber;
         nested = WorkScope.encloses(subscriber.currentContext());
         subscriber.onSubscribe(Operators.emptySubscription());
-        StoreFailure unreachable = environment.store().unreachable(key);
-        if (unreachable == null) {
+        StoreFailure unreachable = environment.store().unreachable(key, options.commandTimeout());
+        Throwable refusal = unreachable == null ? table.pending().begin(key, options)
+                : Unavailable.unavailable(key, unreachable);
+        pending = refusal == null;
+        if (refusal == null) {
             table.join(this);
         } else {
-            unavailable(Unavailable.unavailable(key, unreachable));
+            unavailable(refusal);
         }
     }
 
@@ -124,6 +129,15 @@ public final class Waiter extends Mono<HeldLease> {
     /** Whether the waiter may go on waiting when an attempt is busy now. */
     boolean mayWait(long nowNanos) {
         return nowNanos < endNanos && retries < options.maxRetries();
+    }
+
+    /** Whether a last attempt that decided nothing is made again, which goes on for one command timeout. */
+    boolean repeatsLastAttempt(long nowNanos) {
+        if (mayWait(nowNanos)) {
+            return false;
+        }
+        repeatsUntilNanos = Math.min(repeatsUntilNanos, LockTable.after(nowNanos, options.commandTimeout()));
+        return nowNanos < repeatsUntilNanos;
     }
 
     /** When the next attempt by its schedule is due. Uses up a retry; only for a waiter that {@link #mayWait}. */
@@ -212,6 +226,9 @@ public final class Waiter extends Mono<HeldLease> {
     }
 
     private void waitEnded() {
+        if (pending) {
+            table.pending().end();
+        }
         if (waitingReported) {
             environment.listener().waitEnded(options.name(), key.name());
         }

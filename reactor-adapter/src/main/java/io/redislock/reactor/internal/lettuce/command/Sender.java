@@ -12,7 +12,7 @@ public interface Sender {
     /** See {@link io.redislock.reactor.internal.store.LockStore#afterwards}. */
     boolean afterwards(boolean fromAnyThread, Runnable task);
 
-    /** Whether the event loop has run nothing since the last check of it. */
+    /** Whether the event loop has been stuck in one task for a long time. */
     boolean isBlocked();
 
     /** The server does not know the plain commands of an acquisition. */

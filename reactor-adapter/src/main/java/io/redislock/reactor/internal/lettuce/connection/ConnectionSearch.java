@@ -1,7 +1,13 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
+import io.lettuce.core.RedisBusyException;
+import io.lettuce.core.RedisCommandTimeoutException;
+import io.netty.channel.ConnectTimeoutException;
 import java.time.Duration;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeoutException;
+import java.util.function.BooleanSupplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
@@ -20,12 +26,20 @@ final class ConnectionSearch {
     private static final Logger LOG = Loggers.getLogger(ConnectionSearch.class);
 
     private final Mono<?> attempt;
+    private final BooleanSupplier connected;
     private volatile @Nullable Disposable running;
     private volatile @Nullable String reason;
     private volatile @Nullable String failure;
+    /** Whether a pause of the server would explain the failure. */
+    private volatile boolean mayBePaused;
+    private volatile long beganNanos;
 
-    /** @param attempt connects once; ends this when that has succeeded */
-    ConnectionSearch(Mono<?> attempt) {
+    /**
+     * @param attempt connects once; ends this when that has succeeded
+     * @param connected whether the present connection may still answer
+     */
+    ConnectionSearch(Mono<?> attempt, BooleanSupplier connected) {
+        this.connected = connected;
         this.attempt = attempt;
     }
 
@@ -35,6 +49,7 @@ final class ConnectionSearch {
             return;
         }
         reason = why;
+        beganNanos = System.nanoTime();
         running = Mono.defer(() -> Mono.delay(pause()))
                 .repeat()
                 .startWith(0L)
@@ -62,7 +77,15 @@ final class ConnectionSearch {
         if (failure == null) {
             LOG.warn(message);
         }
+        mayBePaused = connected.getAsBoolean() || isSilence(cause);
         failure = message;
+    }
+
+    private static boolean isSilence(@Nullable Throwable failure) {
+        return failure != null && (failure instanceof TimeoutException || failure instanceof ConnectTimeoutException
+                || failure instanceof RedisCommandTimeoutException || failure instanceof RedisBusyException
+                || isSilence(failure.getCause())
+                || Stream.of(failure.getSuppressed()).anyMatch(ConnectionSearch::isSilence));
     }
 
     /** Redis can be reached. Returns false when there was no search. */
@@ -95,8 +118,12 @@ final class ConnectionSearch {
         return reason;
     }
 
-    /** What the last try has said; {@code null} when none has failed since the search began, or there is none. */
-    @Nullable String failure() {
-        return failure;
+    /**
+     * What the last try has said; {@code null} when none has failed since the search began, or there is none, or the
+     * server has only been silent for less than the timeout.
+     */
+    @Nullable String failure(Duration timeout) {
+        String last = failure;
+        return last != null && mayBePaused && System.nanoTime() - beganNanos < timeout.toNanos() ? null : last;
     }
 }

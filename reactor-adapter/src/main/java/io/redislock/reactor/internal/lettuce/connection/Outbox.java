@@ -9,6 +9,7 @@ import io.netty.util.concurrent.EventExecutor;
 import io.netty.util.internal.ThreadExecutorMap;
 import io.redislock.reactor.internal.lettuce.command.Sender;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
@@ -43,6 +44,9 @@ public final class Outbox implements Sender {
     /** Tried at 1 to 512 in flight: a quarter has less throughput at 16, an eighth two thirds of it. */
     private static final int SHARE = 2;
 
+    /** An event loop that is merely busy gets to a task sooner. */
+    private static final long BLOCKED_NANOS = Duration.ofMillis(400).toNanos();
+
     private static final int NONE = 0;
     /** There is a task that will send all unsent commands. */
     private static final int PENDING = 1;
@@ -60,6 +64,7 @@ public final class Outbox implements Sender {
     private final Runnable send = this::send;
     private volatile @Nullable EventExecutor eventLoop;
     private volatile boolean loopRan = true;
+    private volatile long checkedNanos;
     /** Whether more commands are about to follow. Used on the event loop only. */
     private boolean held;
 
@@ -176,7 +181,8 @@ public final class Outbox implements Sender {
     /** Begins to find out whether the event loop is blocked. */
     void checkLoop() {
         EventExecutor loop = eventLoop;
-        if (loop != null && !loop.isShuttingDown()) {
+        if (loop != null && !loop.isShuttingDown() && loopRan) {
+            checkedNanos = System.nanoTime();
             loopRan = false;
             loop.execute(() -> loopRan = true);
         }
@@ -184,7 +190,7 @@ public final class Outbox implements Sender {
 
     @Override
     public boolean isBlocked() {
-        return !loopRan;
+        return !loopRan && System.nanoTime() - checkedNanos > BLOCKED_NANOS;
     }
 
     int inFlight() {

@@ -9,6 +9,7 @@ import io.redislock.reactor.internal.lettuce.command.ErrorHint;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.store.Window;
 import io.redislock.reactor.internal.time.Deadlines;
 import java.io.IOException;
 import java.net.SocketAddress;
@@ -53,6 +54,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     private final Mono<StatefulRedisConnection<String, String>> another;
     private final ConnectionSearch search;
     private final Deadlines timeouts = new Deadlines(System::nanoTime);
+    private final Window window = new Window(System::nanoTime);
     /** To be sent when a server accepts them, unless they are withdrawn before. */
     private final Queue<StoreCommand<?>> parked = new ConcurrentLinkedQueue<>();
     /** Only where the client may drop commands. */
@@ -63,7 +65,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     private volatile int checking;
     private volatile @Nullable Tracking tracking;
     /** Only a replacement helps: this server answers, but accepts no writes. */
-    private boolean refusing;
+    private volatile boolean refusing;
     private volatile boolean closed;
     private volatile Acquiring acquiring = Acquiring.FIRST;
 
@@ -81,7 +83,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     /** Is connected when the first command is sent. */
     public PrimaryConnection(Mono<StatefulRedisConnection<String, String>> another, ClientOptions options) {
         this.another = another;
-        this.search = new ConnectionSearch(Mono.defer(this::tryAnother));
+        this.search = new ConnectionSearch(Mono.defer(this::tryAnother), this::mayStillAnswer);
         this.dropped = options.getReplayFilter() == ClientOptions.DEFAULT_REPLAY_FILTER
                 ? null : new DroppedCommands(this);
         this.outbox = new Outbox(this, null);
@@ -135,6 +137,10 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         return outbox;
     }
 
+    public Window window() {
+        return window;
+    }
+
     /** The timeouts of the commands that are sent here. */
     Deadlines timeouts() {
         return timeouts;
@@ -152,14 +158,19 @@ public final class PrimaryConnection extends Connections implements RedisConnect
 
     /** Why no primary can be reached; {@code null} when none was searched for in vain. */
     public @Nullable StoreFailure unreachable() {
-        String reason = search.failure();
+        return unreachable(Duration.ZERO);
+    }
+
+    /** The same for a caller with this timeout, for whom a shorter silence is only a pause. */
+    public @Nullable StoreFailure unreachable(Duration timeout) {
+        String reason = search.failure(timeout);
         return reason == null ? null : StoreFailure.withoutEffect(reason, null);
     }
 
     /** Why a command is not sent, as a clause. */
     String obstacle() {
         String reason = search.reason();
-        return reason != null ? reason : BLOCKED;
+        return reason != null ? reason : outbox.isBlocked() ? BLOCKED : "the connection has a backlog of commands";
     }
 
     // ---- what is seen of the server -------------------------------------------------------------------------------
@@ -262,6 +273,11 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         if (!isOver()) {
             search.begin(reason, outbox.connection() == null ? Duration.ZERO : FIRST_PAUSE);
         }
+    }
+
+    private boolean mayStillAnswer() {
+        StatefulRedisConnection<String, String> present = outbox.connection();
+        return present != null && present.isOpen() && !refusing;
     }
 
     private Mono<?> tryAnother() {

@@ -64,13 +64,14 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
         /** Completes when the command is over. A reply may still come when only the client has given it up. */
         private final Sinks.Empty<Void> over = Sinks.empty();
-        private final Sinks.One<T> late = Sinks.one();
+        private final Sinks.One<Answer<T>> late = Sinks.one();
     }
 
     private static final class Exchange<R, T> extends Deadline implements Subscription, StoreCommand.Listener<R> {
 
         /** Lettuce needs microseconds from checking whether a command is done to writing it, on an idle processor. */
         private static final Duration WITHDRAWAL_GRACE = Duration.ofMillis(20);
+        private static final Duration BUSY_PAUSE = Duration.ofMillis(100);
 
         private static final int CREATED = 0;
         private static final int SENT = 1;
@@ -95,7 +96,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
         /** Whether an earlier EVALSHA of this call may have run, although the last answer was NOSCRIPT. */
         private volatile boolean earlierMayHaveRun;
         private volatile @Nullable Aftermath<T> aftermath;
-        /** What a node of a Cluster has answered before the command was sent again. */
+        /** What the server has answered before the command was sent again. */
         private volatile @Nullable String lastError;
 
         Exchange(StoreCall<R, T> call, CoreSubscriber<? super Answer<T>> actual) {
@@ -158,7 +159,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                     return;
                 }
             }
-            if (!ends(reply)) {
+            if (!ends(reply, resent)) {
                 return;
             }
             CoreSubscriber<? super Answer<T>> subscriber = takeSubscriber();
@@ -185,6 +186,10 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                 return sendsAgain(reworded.like(replied), resent, PrimaryConnection.of(replied)::send);
             }
             lastError = error;
+            if (error.startsWith("BUSY ")) { // another client's script is running
+                return sendsAgain(copy(replied), resent, again -> Schedulers.parallel().schedule(
+                        () -> serverOf(replied).send(again), BUSY_PAUSE.toMillis(), TimeUnit.MILLISECONDS));
+            }
             Consumer<StoreCommand<?>> redirection = call.connections.redirection(call.request.key(), replied, error);
             return redirection != null && sendsAgain(call.request.command(this), resent, redirection::accept);
         }
@@ -293,7 +298,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
         }
 
         /** Returns whether the subscriber still waits. If not, its time was up, and the aftermath gets the reply. */
-        private boolean ends(@Nullable T reply) {
+        private boolean ends(@Nullable T reply, boolean resent) {
             if (PHASE.compareAndSet(this, SENT, OVER)) {
                 unset();
                 return true;
@@ -302,7 +307,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             if (reply == null) {
                 end.late.tryEmitEmpty();
             } else {
-                end.late.tryEmitValue(reply);
+                end.late.tryEmitValue(new Answer<>(reply, resent));
             }
             end.over.tryEmitEmpty();
             return false;

@@ -11,12 +11,15 @@ import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.store.Window;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Flux;
@@ -30,24 +33,26 @@ import reactor.core.publisher.Mono;
  * <pre>
  *   acquired, acquired, ...         acquired; the third server is released with the others, after its own answer
  *   busy, busy, ...                 busy
- *   acquired, busy, no answer       busy, and released on all
+ *   acquired, busy, no answer       released on all; busy, or to be repeated if a majority is free then
  *   acquired, no answer, no answer  failed, and released on all
  * </pre>
- * A server has a quarter of the timeout, so that waiting for a silent one leaves time for another attempt.
+ * A majority has the whole timeout. The others then have a quarter of it, which leaves time for another attempt.
  */
 public final class QuorumLockStore implements LockStore {
 
     private static final int SHARE_OF_TIMEOUT = 4;
-    /** Many round trips. */
-    private static final Duration LONGEST_PAUSE = Duration.ofMillis(10);
+    /** Many round trips, on a local network. */
+    private static final Duration MOMENT = Duration.ofMillis(10);
 
-    private final List<QuorumMember> members;
+    private final List<QuorumMember> members = new ArrayList<>();
+    /** One for all servers, so that a call is sent to all of them or to none. */
+    private final Window window = new Window(System::nanoTime);
     private final Quorum quorum;
 
     /** @param servers three or more, an odd number */
     public QuorumLockStore(List<LockStore> servers) {
         this.quorum = new Quorum(servers.size());
-        this.members = servers.stream().map(QuorumMember::new).toList();
+        servers.forEach(server -> members.add(new QuorumMember(server, members)));
     }
 
     /** A push from any server counts. */
@@ -80,9 +85,14 @@ public final class QuorumLockStore implements LockStore {
     }
 
     @Override
-    public @Nullable StoreFailure unreachable(LockKey key) {
+    public Window window(LockKey key) {
+        return window;
+    }
+
+    @Override
+    public @Nullable StoreFailure unreachable(LockKey key, Duration timeout) {
         List<StoreFailure> away = members.stream()
-                .map(member -> member.store().unreachable(key))
+                .map(member -> member.store().unreachable(key, timeout))
                 .filter(Objects::nonNull)
                 .toList();
         return away.size() < quorum.majority() ? null : StoreFailure.withoutEffect(
@@ -102,28 +112,63 @@ public final class QuorumLockStore implements LockStore {
     @Override
     public Mono<Answer<AcquireReply>> acquire(LockKey key, OwnerToken token, Duration expiry,
             @Nullable Fencing fencing, Duration timeout) {
-        return Votes.<AcquireReply>of(members, member -> member.set(key, token.value(),
-                        store -> store.acquire(key, token, expiry, fencing, share(timeout))),
-                votes -> votes.isDecided(AcquireReply::acquired)).flatMap(votes -> {
+        return Votes.<AcquireReply>of(members, member -> member.write(key, token.value(), timeout,
+                        store -> store.acquire(key, token, expiry, fencing, timeout)),
+                votes -> untilWon(votes, AcquireReply::acquired, timeout)).flatMap(votes -> {
                     if (votes.isMajority(AcquireReply::acquired)) {
                         return votes.answer(AcquireReply.ACQUIRED);
                     }
-                    votes.forEach((member, reply) -> reply.map(answer -> answer.reply().acquired())
-                            .onErrorResume(StoreFailure.class, failure -> failure.over().thenReturn(true))
-                            .filter(mayBeHeld -> mayBeHeld)
-                            .subscribe(held -> member.releaseLater(key, token.value()), failure -> { }));
-                    Mono<Answer<AcquireReply>> busy = votes.answer(AcquireReply.busy(untilFree(votes)));
-                    return votes.count(AcquireReply::acquired) == 0 ? busy : busy.delaySubscription(anyPause());
+                    // The caller repeats it, with another token: a release of this one may still be under way.
+                    return retreat(votes, AcquireReply::acquired, failure -> failure.over().thenReturn(true), key,
+                            token.value(), timeout)
+                            .flatMap(free -> votes.answer(AcquireReply.busy(free ? Duration.ZERO : untilFree(votes))));
                 });
     }
 
+    /** A caller that has lost still waits a moment, to learn whether it has split the votes. */
+    private static <T> Duration untilWon(Votes<T> votes, Predicate<T> won, Duration timeout) {
+        return votes.isMajority(won) ? Duration.ZERO : votes.isDecided(won) ? MOMENT : share(timeout);
+    }
+
+    /**
+     * Gives back the servers of a caller without a majority, and emits whether a majority is free after that. Each of
+     * the callers that have split the votes releases before it looks, so the last of them finds the lock free.
+     *
+     * @param wonLate whether a command that has failed must be undone
+     */
+    private <T> Mono<Boolean> retreat(Votes<T> votes, Predicate<T> won, Function<StoreFailure, Mono<Boolean>> wonLate,
+            LockKey key, String value, Duration timeout) {
+        List<QuorumMember> own = votes.hasFailed() ? List.of() : votes.saying(won);
+        votes.forEach((member, reply) -> reply.map(answer -> won.test(answer.reply()))
+                .onErrorResume(StoreFailure.class, wonLate)
+                .filter(mayBeHeld -> mayBeHeld && !own.contains(member))
+                .subscribe(held -> member.releaseLater(key, value, timeout), failure -> { }));
+        if (own.isEmpty()) {
+            return Mono.just(false);
+        }
+        return Flux.fromIterable(own)
+                .flatMap(member -> member.release(key, value, timeout).map(Answer::resent)
+                        .doOnError(failure -> member.releaseLater(key, value, timeout)).onErrorReturn(true))
+                .reduce(Boolean::logicalOr)
+                .elapsed()
+                .flatMap(uncertain -> uncertain.getT2() ? Mono.just(false)
+                        : isFree(key, timeout).delaySubscription(anyPause(uncertain.getT1(), timeout)));
+    }
+
+    private Mono<Boolean> isFree(LockKey key, Duration timeout) {
+        return values(key, timeout, votes -> votes.isDecided(Optional::isEmpty) ? Duration.ZERO : share(timeout))
+                .map(votes -> votes.isMajority(Optional::isEmpty));
+    }
+
     /** Callers that have split the votes would split them again if they all came back at once. */
-    private static Duration anyPause() {
-        return Duration.ofNanos(ThreadLocalRandom.current().nextLong(LONGEST_PAUSE.toNanos()));
+    private static Duration anyPause(long roundTripMillis, Duration timeout) {
+        long longest = Math.min(share(timeout).toNanos(), TimeUnit.MILLISECONDS.toNanos(2 * roundTripMillis));
+        return Duration.ofNanos(ThreadLocalRandom.current().nextLong(Math.max(MOMENT.toNanos(), longest)));
     }
 
     private @Nullable Duration untilFree(Votes<AcquireReply> votes) {
-        return quorum.untilFree(votes.count(AcquireReply::acquired) + votes.open(), votes.replies()
+        int free = Math.min(quorum.majority() - 1, votes.count(AcquireReply::acquired) + votes.open());
+        return quorum.untilFree(free, votes.replies()
                 .filter(reply -> !reply.acquired())
                 .map(AcquireReply::holderRemaining)
                 .toList());
@@ -132,18 +177,21 @@ public final class QuorumLockStore implements LockStore {
     /** Without a majority, the key is released where it was certainly taken: callers may share the value. */
     @Override
     public Mono<Answer<TakeReply>> take(LockKey key, String value, Duration expiry, Duration timeout) {
-        return Votes.<TakeReply>of(members, member -> member.set(key, value,
-                        store -> store.take(key, value, expiry, share(timeout))),
-                votes -> votes.isDecided(TakeReply.TAKEN::equals)).flatMap(votes -> {
+        return Votes.<TakeReply>of(members, member -> member.write(key, value, timeout,
+                        store -> store.take(key, value, expiry, timeout)),
+                votes -> untilWon(votes, TakeReply.TAKEN::equals, timeout)).flatMap(votes -> {
                     if (votes.isMajority(TakeReply.TAKEN::equals)) {
                         return votes.answer(TakeReply.TAKEN);
                     }
-                    votes.forEach((member, reply) -> reply.<Object>map(Answer::reply)
-                            .onErrorResume(StoreFailure.class, StoreFailure::lateReply)
-                            .filter(TakeReply.TAKEN::equals)
-                            .subscribe(taken -> member.releaseLater(key, value), failure -> { }));
-                    return votes.answer(votes.count(TakeReply.BUSY_WITH_EQUAL_VALUE::equals) > 0
-                            ? TakeReply.BUSY_WITH_EQUAL_VALUE : TakeReply.BUSY);
+                    TakeReply busy = votes.count(TakeReply.BUSY_WITH_EQUAL_VALUE::equals) > 0
+                            ? TakeReply.BUSY_WITH_EQUAL_VALUE : TakeReply.BUSY;
+                    return retreat(votes, TakeReply.TAKEN::equals,
+                            failure -> failure.lateReply().map(late -> late.reply() == TakeReply.TAKEN), key, value,
+                            timeout).flatMap(free -> {
+                                Duration left = timeout.minus(votes.age());
+                                return free && votes.isSettled() && left.compareTo(votes.age()) > 0
+                                        ? take(key, value, expiry, left) : votes.answer(busy);
+                            });
                 });
     }
 
@@ -153,18 +201,19 @@ public final class QuorumLockStore implements LockStore {
      */
     @Override
     public Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout) {
-        return Votes.<OwnedReply>of(members, member -> member.release(key, value, share(timeout)),
-                votes -> votes.isDecided(OwnedReply.DONE::equals)).flatMap(votes -> owned(votes)
+        return Votes.<OwnedReply>of(members, member -> member.release(key, value, timeout),
+                votes -> votes.isDecided(OwnedReply.DONE::equals) ? Duration.ZERO : share(timeout))
+                .flatMap(votes -> owned(votes)
                         .switchIfEmpty(votes.answer(OwnedReply.DONE))
                         .doOnNext(released -> votes.forEach((member, reply) ->
-                                reply.subscribe(done -> { }, failure -> member.releaseLater(key, value)))));
+                                reply.subscribe(done -> { }, failure -> member.releaseLater(key, value, timeout)))));
     }
 
     @Override
     public Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout) {
-        return Votes.<OwnedReply>of(members, member -> member.ask(key,
-                        store -> store.extend(key, value, expiry, share(timeout))),
-                votes -> votes.isDecided(OwnedReply.DONE::equals))
+        return Votes.<OwnedReply>of(members, member -> member.ask(key, timeout,
+                        store -> store.extend(key, value, expiry, timeout)),
+                votes -> votes.isDecided(OwnedReply.DONE::equals) ? Duration.ZERO : null)
                 .flatMap(votes -> owned(votes).switchIfEmpty(votes.fail()));
     }
 
@@ -176,23 +225,21 @@ public final class QuorumLockStore implements LockStore {
     @Override
     public Mono<Answer<OwnedReply>> prolong(LockKey key, String value, Duration expiry, @Nullable Fencing fencing,
             Duration timeout) {
-        return Votes.<OwnedReply>of(members, member -> member.ask(key,
-                        store -> store.prolong(key, value, expiry, fencing, share(timeout))), votes -> false)
+        return Votes.<OwnedReply>of(members, member -> member.ask(key, timeout,
+                        store -> store.prolong(key, value, expiry, fencing, timeout)), votes -> share(timeout))
                 .flatMap(votes -> votes.isMajority(reply -> reply != OwnedReply.DONE) ? owned(votes)
                         : votes.answer(OwnedReply.DONE)
-                                .filterWhen(done -> setAgain(votes, key, value, expiry, share(timeout))
+                                .filterWhen(done -> setAgain(votes, key, value, expiry, timeout)
                                         .map(set -> votes.count(OwnedReply.DONE::equals) + set >= quorum.majority()))
                                 .switchIfEmpty(votes.fail()));
     }
 
     private static Mono<Long> setAgain(Votes<OwnedReply> votes, LockKey key, String value, Duration expiry,
             Duration timeout) {
-        List<Mono<Answer<TakeReply>>> commands = new ArrayList<>();
-        votes.forEach((member, reply) -> commands.add(reply
-                .filter(answer -> answer.reply() == OwnedReply.ABSENT)
-                .flatMap(missing -> member.set(key, value, store -> store.take(key, value, expiry, timeout)))
-                .onErrorComplete()));
-        return Flux.merge(commands).filter(answer -> answer.reply() != TakeReply.BUSY).count();
+        return Flux.fromIterable(votes.saying(OwnedReply.ABSENT::equals))
+                .flatMap(member -> member.write(key, value, timeout, store -> store.take(key, value, expiry, timeout))
+                        .onErrorComplete())
+                .filter(answer -> answer.reply() != TakeReply.BUSY).count();
     }
 
     /** What a majority says about a key and its owner; empty when there is none. */
@@ -214,11 +261,14 @@ public final class QuorumLockStore implements LockStore {
     /** The value that a majority holds. */
     @Override
     public Mono<Answer<Optional<String>>> query(LockKey key, Duration timeout) {
-        return Votes.<Optional<String>>of(members, member -> member.ask(key,
-                        store -> store.query(key, share(timeout))),
-                votes -> common(votes).isPresent())
+        return values(key, timeout, votes -> common(votes).isPresent() ? Duration.ZERO : null)
                 .flatMap(votes -> common(votes).isPresent() || votes.count(any -> true) == quorum.servers()
                         ? votes.answer(common(votes).orElse(Optional.empty())) : votes.fail());
+    }
+
+    private Mono<Votes<Optional<String>>> values(LockKey key, Duration timeout,
+            Function<Votes<Optional<String>>, @Nullable Duration> patience) {
+        return Votes.of(members, member -> member.ask(key, timeout, store -> store.query(key, timeout)), patience);
     }
 
     private static Optional<Optional<String>> common(Votes<Optional<String>> votes) {

@@ -6,10 +6,13 @@ import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 import reactor.util.retry.Retry;
@@ -22,20 +25,26 @@ final class QuorumMember {
 
     /** About half a minute, the default expiry. */
     private static final Retry UNTIL_RELEASED = Retry.backoff(8, Duration.ofMillis(100));
-    private static final Duration RELEASE_TIMEOUT = Duration.ofSeconds(2);
     /** Enough for the locks that are held when the server goes away. It never gets those that are acquired after that. */
     static final int MOST_RELEASING = 10_000;
     private static final Duration CLOSING_WAITS = Duration.ofSeconds(1);
+
+    /** How many more commands than the majority it may leave unanswered. The majority sets the pace. */
+    static final int MOST_BEHIND = 4096;
 
     private record Owned(LockKey key, String value) {
     }
 
     private final LockStore store;
-    /** What ends with each command that may still set a key. */
-    private final Map<Owned, Sinks.Empty<Void>> setting = new ConcurrentHashMap<>();
+    private final List<QuorumMember> all;
+    private final AtomicInteger unanswered = new AtomicInteger();
+    /** What ends with each command that may still set or release a key. */
+    private final Map<Owned, Sinks.Empty<Void>> writing = new ConcurrentHashMap<>();
     private final Set<Sinks.Empty<Void>> releasing = ConcurrentHashMap.newKeySet();
 
-    QuorumMember(LockStore store) {
+    /** @param all the members of the quorum, this one included */
+    QuorumMember(LockStore store, List<QuorumMember> all) {
+        this.all = all;
         this.store = store;
     }
 
@@ -43,51 +52,74 @@ final class QuorumMember {
         return store;
     }
 
-    /** Fails at once while the server is known to be away: its client would keep each command until it is back. */
-    <T> Mono<T> ask(LockKey key, Function<LockStore, Mono<T>> command) {
-        return Mono.defer(() -> {
-            StoreFailure away = store.unreachable(key);
-            return away == null ? command.apply(store) : Mono.error(away);
-        });
+    /** Fails at once while the server is away or far behind: its client would keep each command until it is back. */
+    <T> Mono<T> ask(LockKey key, Duration timeout, Function<LockStore, Mono<T>> command) {
+        return send(key, null, timeout, command);
     }
 
-    /** For a command that may set the key to this value. */
-    <T> Mono<Answer<T>> set(LockKey key, String value, Function<LockStore, Mono<Answer<T>>> command) {
+    /** The same for a command that may set the key to this value, or release it. */
+    <T> Mono<T> write(LockKey key, String value, Duration timeout, Function<LockStore, Mono<T>> command) {
+        return send(key, new Owned(key, value), timeout, command);
+    }
+
+    private <T> Mono<T> send(LockKey key, @Nullable Owned written, Duration timeout,
+            Function<LockStore, Mono<T>> command) {
         return Mono.defer(() -> {
-            Owned owned = new Owned(key, value);
+            StoreFailure away = isFarBehind(key)
+                    ? StoreFailure.withoutEffect("a server is far behind the others", null)
+                    : store.unreachable(key, timeout);
+            if (away != null) {
+                return Mono.error(away);
+            }
             Sinks.Empty<Void> over = Sinks.empty();
-            setting.put(owned, over);
+            unanswered.incrementAndGet();
+            if (written != null) {
+                writing.put(written, over);
+            }
             Runnable end = () -> {
-                setting.remove(owned, over);
-                over.tryEmitEmpty();
+                if (written != null) {
+                    writing.remove(written, over);
+                }
+                if (over.tryEmitEmpty().isSuccess()) {
+                    unanswered.decrementAndGet();
+                }
             };
-            return ask(key, command)
+            return command.apply(store)
                     .doOnSuccess(answer -> end.run()) // before the caller can release
                     .doOnError(failure -> mayRunUntil(failure).subscribe(null, null, end))
                     .doOnCancel(end);
         });
     }
 
+    /** Only a minority can be, so this never refuses a call. */
+    private boolean isFarBehind(LockKey key) {
+        int ahead = (unanswered.get() - MOST_BEHIND) / 2; // the lag of a healthy server grows with a burst
+        return ahead > 0 && all.stream().filter(other -> other.unanswered.get() < ahead
+                && other.store.unreachable(key, Duration.ZERO) == null).count() > all.size() / 2;
+    }
+
     private static Mono<Void> mayRunUntil(Throwable failure) {
         return failure instanceof StoreFailure known && known.outcomeUnknown() ? known.over() : Mono.empty();
     }
 
-    /** One try, which follows what may still set the key. */
+    /** One try, which follows what may still set or release the key. */
     Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout) {
-        return settled(new Owned(key, value))
+        Owned owned = new Owned(key, value);
+        Mono<Answer<OwnedReply>> release = send(key, owned, timeout, present -> present.release(key, value, timeout));
+        return Mono.defer(() -> !writing.containsKey(owned) ? release : settled(owned)
                 .timeout(timeout, Mono.error(() ->
-                        StoreFailure.withoutEffect("a command that may set the key is not over yet", null)))
-                .then(ask(key, present -> present.release(key, value, timeout)));
+                        StoreFailure.withoutEffect("an earlier command for the key is not answered yet", null)))
+                .then(release));
     }
 
     /** Releases in the background, unless very many releases are repeated already. */
-    void releaseLater(LockKey key, String value) {
-        if (releasing.size() >= MOST_RELEASING) {
+    void releaseLater(LockKey key, String value, Duration timeout) {
+        if (releasing.size() >= MOST_RELEASING && !writing.containsKey(new Owned(key, value))) {
             return; // left to its expiry
         }
         Sinks.Empty<Void> released = Sinks.empty();
         releasing.add(released);
-        settled(new Owned(key, value)).then(release(key, value, RELEASE_TIMEOUT))
+        settled(new Owned(key, value)).then(release(key, value, timeout))
                 .retryWhen(UNTIL_RELEASED)
                 .doFinally(end -> {
                     releasing.remove(released);
@@ -96,10 +128,10 @@ final class QuorumMember {
                 .subscribe(answer -> { }, givenUp -> { });
     }
 
-    /** Completes when no command is under way that may set the key. */
+    /** Completes when no command is under way that may set or release the key. */
     private Mono<Void> settled(Owned owned) {
         return Mono.defer(() -> {
-            Sinks.Empty<Void> command = setting.get(owned);
+            Sinks.Empty<Void> command = writing.get(owned);
             return command == null ? Mono.empty() : command.asMono().then(settled(owned));
         });
     }

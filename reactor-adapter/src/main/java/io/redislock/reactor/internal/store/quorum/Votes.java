@@ -3,17 +3,23 @@ package io.redislock.reactor.internal.store.quorum;
 import io.redislock.internal.lease.Quorum;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.StoreFailure;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.TimeUnit;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
-import reactor.core.publisher.Flux;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+import reactor.core.publisher.BaseSubscriber;
 import reactor.core.publisher.Mono;
-import reactor.core.publisher.Signal;
-import reactor.core.publisher.SignalType;
+import reactor.core.publisher.MonoSink;
 import reactor.core.publisher.Sinks;
+import reactor.core.scheduler.Schedulers;
+import reactor.util.context.Context;
 
 /**
  * What the members of a quorum answer to one command, which is sent to all at the same time. The votes are emitted when
@@ -21,47 +27,71 @@ import reactor.core.publisher.Sinks;
  */
 final class Votes<T> {
 
-    private record Vote<T>(QuorumMember member, Mono<Answer<T>> reply) {
-    }
-
     private final Quorum quorum;
-    private final List<Vote<T>> all = new ArrayList<>();
+    private final List<Vote> all = new ArrayList<>();
+    /** These two are guarded by this object's monitor, and do not change once the votes are emitted. */
     private final List<Answer<T>> answers = new ArrayList<>();
     private final List<Throwable> failures = new ArrayList<>();
+    private final Function<Votes<T>, @Nullable Duration> patience;
+    private final Context context;
+    private final long startNanos = System.nanoTime();
+    private @Nullable MonoSink<Votes<T>> sink;
+    private @Nullable Duration waitingFor;
+    private Disposable timer = Disposables.disposed();
+    private boolean allSent;
 
-    private Votes(Quorum quorum) {
+    private Votes(Quorum quorum, Function<Votes<T>, @Nullable Duration> patience, MonoSink<Votes<T>> sink) {
         this.quorum = quorum;
+        this.patience = patience;
+        this.sink = sink;
+        this.context = Context.of(sink.contextView());
     }
 
-    /** @param enough whether to emit the votes before all members have answered or failed */
+    /**
+     * @param patience how much longer to wait for the open votes, once a majority has answered; {@code null} for as
+     *     long as they take
+     */
     static <T> Mono<Votes<T>> of(List<QuorumMember> members, Function<QuorumMember, Mono<Answer<T>>> command,
-            Predicate<Votes<T>> enough) {
-        return Mono.deferContextual(context -> {
-            Votes<T> votes = new Votes<>(new Quorum(members.size()));
-            Sinks.Empty<Void> cancelling = Sinks.empty();
-            members.forEach(member -> votes.all.add(new Vote<>(member, command.apply(member).contextWrite(context)
-                    .takeUntilOther(cancelling.asMono())
-                    .cache())));
-            // All are sent before an answer is counted: the first ones may decide.
-            votes.forEach((member, reply) -> reply.subscribe(answer -> { }, failure -> { }));
-            return Flux.fromIterable(votes.all)
-                    .flatMap(vote -> vote.reply.materialize())
-                    .doOnNext(votes::add)
-                    .takeUntil(vote -> enough.test(votes))
-                    .then(Mono.just(votes))
-                    .doFinally(end -> {
-                        if (end == SignalType.CANCEL) {
-                            cancelling.tryEmitEmpty();
-                        }
-                    });
+            Function<Votes<T>, @Nullable Duration> patience) {
+        return Mono.create(sink -> {
+            Votes<T> votes = new Votes<>(new Quorum(members.size()), patience, sink);
+            members.forEach(member -> votes.all.add(votes.new Vote(member)));
+            sink.onCancel(() -> votes.all.forEach(BaseSubscriber::cancel));
+            votes.all.forEach(vote -> command.apply(vote.member).subscribe(vote));
+            votes.record(() -> votes.allSent = true); // the first answers may decide
         });
     }
 
-    private void add(Signal<Answer<T>> vote) {
-        if (vote.hasError()) {
-            failures.add(vote.getThrowable());
-        } else if (vote.hasValue()) {
-            answers.add(vote.get());
+    private void record(Runnable event) {
+        synchronized (this) {
+            if (sink == null) {
+                return;
+            }
+            event.run();
+            Duration wait = open() == 0 || hasFailed() ? Duration.ZERO
+                    : answers.size() < quorum.majority() ? null : patience.apply(this);
+            if (!allSent || wait == null || wait.equals(waitingFor)) {
+                return;
+            }
+            timer.dispose();
+            waitingFor = wait;
+            if (!wait.isZero()) {
+                timer = Schedulers.parallel().schedule(this::emit, wait.toNanos(), TimeUnit.NANOSECONDS);
+                return;
+            }
+        }
+        emit();
+    }
+
+    private void emit() {
+        MonoSink<Votes<T>> waiting;
+        synchronized (this) {
+            waiting = sink;
+            sink = null;
+            timer = Disposables.disposed();
+        }
+        if (waiting != null) {
+            waiting.success(this);
         }
     }
 
@@ -71,12 +101,24 @@ final class Votes<T> {
         return quorum.isDecided(agreed, answers.size() - agreed, failures.size());
     }
 
+    boolean hasFailed() {
+        return failures.size() >= quorum.majority();
+    }
+
+    Duration age() {
+        return Duration.ofNanos(System.nanoTime() - startNanos);
+    }
+
     boolean isMajority(Predicate<? super T> which) {
         return count(which) >= quorum.majority();
     }
 
     int count(Predicate<? super T> which) {
-        return (int) replies().filter(which).count();
+        int count = 0;
+        for (Answer<T> answer : answers) {
+            count += which.test(answer.reply()) ? 1 : 0;
+        }
+        return count;
     }
 
     /** How many have neither answered nor failed. */
@@ -90,18 +132,32 @@ final class Votes<T> {
 
     /** The replies of all members, also those that are still to come. */
     void forEach(BiConsumer<QuorumMember, Mono<Answer<T>>> action) {
-        all.forEach(vote -> action.accept(vote.member, vote.reply));
+        all.forEach(vote -> action.accept(vote.member, vote.reply.asMono()));
+    }
+
+    /** The members whose reply was counted, and is of this kind. */
+    List<QuorumMember> saying(Predicate<? super T> which) {
+        return all.stream().filter(vote -> vote.counted != null && which.test(vote.counted))
+                .map(vote -> vote.member).toList();
+    }
+
+    /** Whether no command, or copy of one, may still run. */
+    boolean isSettled() {
+        return open() == 0 && answers.stream().noneMatch(Answer::resent) && !isFailure(StoreFailure::outcomeUnknown);
     }
 
     /** Answers this, unless a majority has failed. */
     <R> Mono<Answer<R>> answer(R reply) {
-        return failures.size() >= quorum.majority() ? fail()
+        return hasFailed() ? fail()
                 : Mono.just(new Answer<>(reply, answers.stream().anyMatch(Answer::resent)));
     }
 
     /** Fails, because the members that have failed could have changed the result. */
     <R> Mono<R> fail() {
         return Mono.error(() -> {
+            if (failures.isEmpty()) {
+                return StoreFailure.outcomeUnknown("no majority, because the servers disagree", null);
+            }
             Throwable first = failures.get(0);
             String message = "no majority, because " + failures.size() + " of " + quorum.servers() + " servers failed: "
                     + first.getMessage();
@@ -118,5 +174,36 @@ final class Votes<T> {
 
     private boolean isFailure(Predicate<StoreFailure> which) {
         return failures.stream().anyMatch(failure -> failure instanceof StoreFailure known && which.test(known));
+    }
+
+    private final class Vote extends BaseSubscriber<Answer<T>> {
+
+        private final QuorumMember member;
+        private final Sinks.One<Answer<T>> reply = Sinks.unsafe().one();
+        private @Nullable T counted;
+
+        Vote(QuorumMember member) {
+            this.member = member;
+        }
+
+        @Override
+        protected void hookOnNext(Answer<T> answer) {
+            reply.tryEmitValue(answer);
+            record(() -> {
+                counted = answer.reply();
+                answers.add(answer);
+            });
+        }
+
+        @Override
+        protected void hookOnError(Throwable failure) {
+            reply.tryEmitError(failure);
+            record(() -> failures.add(failure));
+        }
+
+        @Override
+        public Context currentContext() {
+            return context;
+        }
     }
 }

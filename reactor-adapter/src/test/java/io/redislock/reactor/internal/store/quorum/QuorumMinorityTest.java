@@ -82,12 +82,12 @@ class QuorumMinorityTest {
     @Test
     void majorityKnownToBeAwayIsUnreachable() {
         first.unreachable(true);
-        assertThat(quorum.unreachable(KEY)).isNull();
+        assertThat(quorum.unreachable(KEY, PATIENT)).isNull();
         assertThat(acquire(PATIENT)).isEqualTo(AcquireReply.ACQUIRED);
         assertThat(first.commands()).isZero();
 
         second.unreachable(true);
-        assertThat(quorum.unreachable(KEY)).isNotNull();
+        assertThat(quorum.unreachable(KEY, PATIENT)).isNotNull();
         assertThat(catchThrowableOfType(StoreFailure.class, () -> acquire(PATIENT)).outcomeUnknown()).isTrue();
     }
 

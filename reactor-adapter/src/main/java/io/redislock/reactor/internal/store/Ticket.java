@@ -1,0 +1,88 @@
+package io.redislock.reactor.internal.store;
+
+import io.redislock.reactor.internal.time.Deadline;
+import java.time.Duration;
+import java.util.concurrent.RejectedExecutionException;
+import org.jspecify.annotations.Nullable;
+import reactor.core.publisher.Mono;
+
+/** A command that is sent through a {@link Window}. Either {@link #send} or {@link #notSent} is called, once. */
+public abstract class Ticket extends Deadline {
+
+    final Duration timeout;
+    /** This field and the next three are guarded by the window. */
+    @Nullable Ticket ahead;
+    @Nullable Ticket behind;
+    long sinceNanos;
+    boolean inFlight;
+    private volatile @Nullable Window window;
+
+    /** @param timeout for the wait and the answer together */
+    protected Ticket(Duration timeout) {
+        this.timeout = timeout;
+    }
+
+    /** Sends the command, whose outcome must be reported by {@link #leave()} or {@link #leave(Throwable)}. */
+    protected abstract void send(Duration left);
+
+    /** The command will never be sent. */
+    protected abstract void notSent(Throwable failure);
+
+    /**
+     * Sends the command now or later.
+     *
+     * @param through {@code null} for a store without a window
+     * @param urgent whether it goes ahead of those that wait
+     */
+    public final void enter(@Nullable Window through, boolean urgent) {
+        window = through;
+        try {
+            if (through != null && !through.enter(this, urgent)) {
+                return;
+            }
+        } catch (RejectedExecutionException shutDown) { // there are no timers any more
+            notSent(shutDown);
+            return;
+        }
+        send(timeout);
+    }
+
+    /** Turns the command away if it still waits. */
+    public final void withdraw() {
+        Window entered = window;
+        if (entered != null && entered.remove(this)) {
+            turnAway();
+        }
+    }
+
+    @Override
+    protected final void due() {
+        withdraw();
+    }
+
+    final void turnAway() {
+        notSent(StoreFailure.timedOut("the command was not sent: Redis has too many earlier calls left to answer to "
+                + "get to it within " + timeout.toMillis() + " ms", null, false, Mono.never(), Mono.empty()));
+    }
+
+    /** The command was answered. */
+    protected final void leave() {
+        leave(true);
+    }
+
+    /** The command has failed. If it only timed out, it stays in flight until it is over. */
+    protected final void leave(Throwable failure) {
+        if (failure instanceof StoreFailure store && store.isTimeout() && store.outcomeUnknown()) {
+            store.over().subscribe(null, null, this::leave);
+        } else {
+            leave(false);
+        }
+    }
+
+    private void leave(boolean timed) {
+        Window entered = window;
+        if (entered != null) {
+            entered.leave(this, timed);
+        }
+    }
+}

@@ -1,0 +1,133 @@
+package io.redislock.reactor.internal.store;
+
+import io.redislock.reactor.internal.operator.Steps;
+import io.redislock.reactor.internal.time.Deadlines;
+import java.time.Duration;
+import java.util.function.LongSupplier;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Bounds the acquisitions in flight to one server. The others wait here, where a timeout or a cancel needs no clean-up,
+ * and where they do not delay renewals and releases, which bypass the window.
+ *
+ * <pre>
+ *   enter ---- waiting ---- sent ---- answered, or over: the next is sent
+ *                 |
+ *                 +---- timed out, withdrawn, or too little time left: turned away
+ * </pre>
+ *
+ * <p>Under lasting overload every call would reach the front just before its timeout, and the server would work only
+ * for callers that have left. So a call that can no longer be answered in time is not sent.
+ */
+public final class Window {
+
+    /** What is left of a timeout is rounded up to such a part of it, as {@link Deadlines} is fast for few kinds. */
+    private static final int TIMEOUT_PARTS = 32;
+
+    private final LongSupplier nanoTime;
+    private final Deadlines deadlines;
+    private final WindowSize size;
+    private @Nullable Ticket first;
+    private @Nullable Ticket last;
+    /** The command in flight that has filled the window. */
+    private @Nullable Ticket filling;
+    private int inFlight;
+    private boolean draining;
+
+    public Window(LongSupplier nanoTime) {
+        this.nanoTime = nanoTime;
+        this.deadlines = new Deadlines(nanoTime);
+        this.size = new WindowSize(nanoTime.getAsLong());
+    }
+
+    /** Returns whether the command may be sent now. Otherwise it waits. */
+    synchronized boolean enter(Ticket ticket, boolean urgent) {
+        long now = nanoTime.getAsLong();
+        if (first == null && inFlight < size.limit()) {
+            admit(ticket, now);
+            return true;
+        }
+        deadlines.set(ticket, ticket.timeout);
+        ticket.sinceNanos = now;
+        Ticket ahead = urgent ? null : last;
+        link(ticket, urgent ? first : null);
+        link(ahead, ticket);
+        return false;
+    }
+
+    /** Returns false when the ticket was not waiting. */
+    synchronized boolean remove(Ticket ticket) {
+        if (ticket.ahead == null && ticket != first) {
+            return false;
+        }
+        link(ticket.ahead, ticket.behind);
+        ticket.ahead = null;
+        ticket.behind = null;
+        ticket.unset();
+        return true;
+    }
+
+    private void link(@Nullable Ticket ahead, @Nullable Ticket behind) {
+        if (ahead == null) {
+            first = behind;
+        } else {
+            ahead.behind = behind;
+        }
+        if (behind == null) {
+            last = ahead;
+        } else {
+            behind.ahead = ahead;
+        }
+    }
+
+    private void admit(Ticket ticket, long now) {
+        ticket.sinceNanos = now;
+        ticket.inFlight = true;
+        size.sent(++inFlight, now);
+        if (filling == null && inFlight >= size.limit()) {
+            filling = ticket;
+        }
+    }
+
+    /** @param timed whether the time since the sending says how fast the server is */
+    void leave(Ticket ticket, boolean timed) {
+        synchronized (this) {
+            if (!ticket.inFlight) {
+                return;
+            }
+            ticket.inFlight = false;
+            inFlight--;
+            if (timed) {
+                size.answered(nanoTime.getAsLong() - ticket.sinceNanos, ticket == filling, ticket.timeout.toNanos());
+            }
+            if (ticket == filling) {
+                filling = null;
+            }
+            if (first == null || draining) { // commands that fail at once would nest, one for each ticket
+                return;
+            }
+            draining = true;
+        }
+        for (Runnable step = nextStep(); step != null; step = nextStep()) {
+            Steps.run(step);
+        }
+    }
+
+    private synchronized @Nullable Runnable nextStep() {
+        Ticket next = first;
+        if (next == null || inFlight >= size.limit()) {
+            draining = false;
+            return null;
+        }
+        remove(next);
+        long now = nanoTime.getAsLong();
+        long timeout = next.timeout.toNanos();
+        long waited = now - next.sinceNanos;
+        if (timeout - waited <= Math.min(2 * size.latencyNanos(), timeout / 4 * 3)) {
+            return next::turnAway;
+        }
+        admit(next, now);
+        Duration left = next.timeout.minusNanos(waited - waited % Math.max(1, timeout / TIMEOUT_PARTS));
+        return () -> next.send(left);
+    }
+}

@@ -1,0 +1,121 @@
+package io.redislock.reactor.internal.store;
+
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Random;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import reactor.test.scheduler.VirtualTimeScheduler;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+/** The window in front of a simulated server, in virtual time. */
+class WindowTest {
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(2);
+    private static final long SECOND = 1_000_000_000;
+
+    private final VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
+    private final Window window = new Window(this::now);
+    private long serviceNanos = SECOND / 100_000;
+    private long roundTripNanos;
+    private long freeAtNanos;
+    private int inTime;
+    private int late;
+    private int notSent;
+
+    @AfterEach
+    void reset() {
+        VirtualTimeScheduler.reset();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {200, 600, 2000})
+    void serverWithTwiceItsLoadWorksForCallersThatStillWait(int capacity) {
+        serviceNanos = SECOND / capacity;
+
+        arrive(2 * capacity, 30);
+
+        assertThat(inTime).isGreaterThan(capacity * 30 * 8 / 10);
+        assertThat(inTime + late + notSent).isEqualTo(2 * capacity * 30);
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {50, 200, 400})
+    void distantServerServesAll(int roundTripMillis) {
+        roundTripNanos = SECOND / 1000 * roundTripMillis;
+
+        arrive(5000, 5);
+
+        assertThat(inTime).isEqualTo(25_000);
+    }
+
+    @Test
+    void pauseShorterThanTheTimeoutTurnsNothingAway() {
+        freeAtNanos = now() + SECOND * 19 / 10;
+
+        arrive(5000, 3);
+
+        assertThat(inTime).isEqualTo(15_000);
+    }
+
+    @Test
+    void eachTicketHasOneOutcomeWhateverIsWithdrawn() {
+        Random random = new Random(1);
+        serviceNanos = SECOND / 1000;
+        List<Call> calls = new ArrayList<>();
+        for (int i = 0; i < 20_000; i++) {
+            calls.add(new Call());
+            calls.get(i).enter(window, random.nextInt(10) == 0);
+            calls.get(random.nextInt(calls.size())).withdraw();
+            time.advanceTimeBy(Duration.ofNanos(random.nextInt(400_000)));
+        }
+        time.advanceTimeBy(Duration.ofMinutes(1));
+
+        assertThat(calls).allMatch(call -> call.outcomes == 1);
+    }
+
+    private void arrive(int perSecond, int seconds) {
+        for (int i = 0; i < perSecond * seconds; i++) {
+            new Call().enter(window, false);
+            time.advanceTimeBy(Duration.ofNanos(SECOND / perSecond));
+        }
+        time.advanceTimeBy(Duration.ofMinutes(1));
+    }
+
+    private long now() {
+        return time.now(TimeUnit.NANOSECONDS);
+    }
+
+    private final class Call extends Ticket {
+
+        private int outcomes;
+
+        Call() {
+            super(TIMEOUT);
+        }
+
+        @Override
+        protected void send(Duration left) {
+            outcomes++;
+            freeAtNanos = Math.max(freeAtNanos, now()) + serviceNanos;
+            long latency = freeAtNanos - now() + roundTripNanos;
+            if (latency <= left.toNanos()) {
+                inTime++;
+            } else {
+                late++;
+            }
+            time.schedule(this::leave, latency, TimeUnit.NANOSECONDS);
+        }
+
+        @Override
+        protected void notSent(Throwable failure) {
+            outcomes++;
+            notSent++;
+        }
+    }
+}
