@@ -1,15 +1,18 @@
 package io.redislock.faults;
 
+import io.redislock.faults.Spans.Span;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalLong;
-
-import io.redislock.faults.Spans.Span;
+import java.util.Set;
 
 /** What the history says of one call for a lock. */
 final class Call {
 
     static final long NEVER = Long.MAX_VALUE;
+
+    /** Losses after which the key stays until the work has ended or the lease is over. */
+    private static final Set<String> KEY_STAYS = Set.of("MAX_HOLD_REACHED", "CLOSED");
 
     final String process;
     final String key;
@@ -21,7 +24,9 @@ final class Call {
     private long grantedUntil;
     private long decided = NEVER;
     private long left = NEVER;
-    private boolean cancelled;
+    private long cancelled = NEVER;
+    private long entered = NEVER;
+    private long uncovered = NEVER;
     private int told;
     private OptionalLong token = OptionalLong.empty();
 
@@ -45,11 +50,16 @@ final class Call {
             case EXTENDED -> hold(now, event.number());
             case BUSY, UNAVAILABLE, FAILED -> outcome(now);
             case CANCELLED -> {
-                cancelled = true;
+                cancelled = now;
                 decided = Math.min(decided, now);
-                left = Math.min(left, now);
             }
-            case RELEASED, LOST -> left = Math.min(left, now);
+            case ENTERED -> entered = now;
+            case RELEASED, EXITED, LOST -> {
+                left = Math.min(left, now);
+                if (!KEY_STAYS.contains(event.note())) {
+                    uncovered = Math.min(uncovered, now);
+                }
+            }
             default -> { }
         }
     }
@@ -97,12 +107,22 @@ final class Call {
 
     /** How many outcomes it had. A cancelled call may have one as well, which came at the same moment. */
     int outcomes() {
-        return told == 0 && cancelled ? 1 : told;
+        return told == 0 && cancelled != NEVER ? 1 : told;
     }
 
-    /** When it held the lock: what it could rely on, until it released, cancelled, or was told of a loss. */
+    /** Whether its work ran in a form that a cancel does not deprive of the lock. */
+    boolean isSafeWork() {
+        return entered != NEVER;
+    }
+
+    boolean workedAfterCancel() {
+        return isSafeWork() && cancelled < uncovered;
+    }
+
+    /** When it held the lock: what it could rely on, until it {@link #left}, or until its safe work ended. */
     List<Span> held() {
-        return held.stream().map(span -> new Span(span.from(), Math.min(span.to(), left)))
+        long end = isSafeWork() ? uncovered : left();
+        return held.stream().map(span -> new Span(span.from(), Math.min(span.to(), end)))
                 .filter(span -> span.length() > 0).toList();
     }
 
@@ -120,13 +140,13 @@ final class Call {
         return held.get(held.size() - 1).to();
     }
 
-    /** When it released, cancelled, or was told of a loss; {@link #NEVER} if it did not. */
+    /** When it released, cancelled other than safe work, or was told of a loss; {@link #NEVER} if it did not. */
     long left() {
-        return left;
+        return isSafeWork() ? left : Math.min(left, cancelled);
     }
 
     /** When it was told or did something last; {@link #NEVER} if it may still be at it when its process ends. */
     long lastCommand() {
-        return outcomes() == 0 || wasHeld() && left == NEVER ? NEVER : events.get(events.size() - 1).nanos();
+        return outcomes() == 0 || wasHeld() && left() == NEVER ? NEVER : events.get(events.size() - 1).nanos();
     }
 }

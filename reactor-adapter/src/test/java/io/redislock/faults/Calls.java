@@ -1,12 +1,5 @@
 package io.redislock.faults;
 
-import java.time.Duration;
-import java.util.OptionalLong;
-import java.util.Random;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ThreadLocalRandom;
-import java.util.function.Supplier;
-
 import io.redislock.LockLostException;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
@@ -14,8 +7,15 @@ import io.redislock.LockUnavailableException;
 import io.redislock.faults.Event.Kind;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import java.time.Duration;
+import java.util.Random;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.Function;
+import java.util.function.Supplier;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
 
 /** Calls for locks, each drawn at random from what users do, and recorded. */
@@ -27,7 +27,7 @@ final class Calls {
     /** What the names of all locks begin with. */
     static final String KEYS = "lock:";
     /** Wanted by many callers all the time. */
-    private static final int HOT_KEYS = 6;
+    static final int HOT_KEYS = 6;
     /** Held for longer, and wanted by few callers, so that no later one wakes a waiting caller that was forgotten. */
     private static final int SLOW_KEYS = 30;
     private static final int COLD_KEYS = 5_000;
@@ -35,6 +35,9 @@ final class Calls {
     private static final Duration LOOK = Duration.ofMillis(10);
     /** How many callers of a process want a lock at the same moment, now and then. */
     private static final int CROWD = 20;
+
+    /** Not {@code boundedElastic}, where an access could queue behind the blocking work that waits for it. */
+    private static final Scheduler FILE_ACCESS = Schedulers.newBoundedElastic(32, 10_000, "ledger", 60, true);
 
     private final ReactiveRedisLocks locks;
     private final Recorder recorder;
@@ -64,13 +67,20 @@ final class Calls {
     private Mono<Void> crowd() {
         String key = hotKey(random());
         LockOptions options = options(random());
-        return Flux.range(0, CROWD).flatMap(caller -> {
-            Recorder.Entry entry = recorder.begin(key, options.expiry());
-            return outcome(entry, locks.withLock(key, options, lock -> Mono.fromRunnable(() -> {
-                entry.granted(lock);
-                entry.released(lock);
-            })));
-        }, CROWD).then();
+        return Flux.range(0, CROWD).flatMap(caller -> withoutWork(key, options), CROWD).then();
+    }
+
+    /** A call for a key that is most likely free, without a pause. Never fails. */
+    Mono<Void> arrival() {
+        return Mono.defer(() -> withoutWork(KEYS + "open:" + random().nextInt(COLD_KEYS), options(random())));
+    }
+
+    private Mono<Void> withoutWork(String key, LockOptions options) {
+        Recorder.Entry entry = recorder.begin(key, options.expiry());
+        return outcome(entry, locks.withLock(key, options, lock -> Mono.fromRunnable(() -> {
+            entry.granted(lock);
+            entry.released(lock);
+        })));
     }
 
     private Mono<Void> call() {
@@ -83,10 +93,8 @@ final class Calls {
         String key = KEYS + index;
         LockOptions options = fenced && index % 2 == 0 ? options(random).fenced() : options(random);
         Recorder.Entry entry = recorder.begin(key, options.expiry());
-        Mono<Boolean> call = random.nextBoolean()
-                ? locks.withLock(key, options, lock -> work(lock, index, entry))
-                : Mono.usingWhen(locks.acquireOrFail(key, options),
-                        lock -> work(lock, index, entry), RedisLock::release);
+        Function<RedisLock, Mono<Boolean>> work = lock -> work(lock, index, entry);
+        Mono<Boolean> call = Form.values()[random.nextInt(Form.values().length)].call(locks, key, options, entry, work);
         if (random.nextInt(4) == 0) {
             Duration patience = Duration.ofMillis(random.nextInt(random.nextBoolean() ? 20 : 1_000));
             call = call.takeUntilOther(Mono.delay(patience).doOnNext(now -> entry.write(Kind.CANCELLED)));
@@ -121,9 +129,8 @@ final class Calls {
             entry.write(Kind.UNAVAILABLE);
         } else if (!(failure instanceof LockLostException)) {
             entry.write(Kind.FAILED, 0, failure.toString());
-        } else if (!entry.wasGranted()) { // it was over before the work could begin
-            long now = System.nanoTime();
-            entry.granted(now, now, OptionalLong.empty());
+        } else {
+            entry.failedWithLoss();
         }
     }
 
@@ -131,19 +138,14 @@ final class Calls {
     private Mono<Boolean> work(RedisLock lock, int index, Recorder.Entry entry) {
         Duration time = Duration.ofMillis(millisOfWork(index));
         long token = lock.fencingToken().orElse(0);
-        return Mono.defer(() -> {
-                    entry.granted(lock);
-                    return blocking(() -> numbers.read(index, token));
-                })
+        return blocking(() -> numbers.read(index, token))
                 .flatMap(number -> spend(time, lock, entry).then(blocking(() -> {
                     if (number.isPresent() && lock.isAcquired()
                             && numbers.write(index, token, number.getAsLong() + 1)) {
                         entry.write(Kind.WROTE, number.getAsLong() + 1, Event.NOTHING);
                     }
                     return true;
-                })))
-                .doOnTerminate(() -> entry.released(lock))
-                .doOnCancel(() -> entry.released(lock));
+                })));
     }
 
     private static int millisOfWork(int index) {
@@ -166,7 +168,7 @@ final class Calls {
 
     /** On another thread, which is not interrupted by a cancel: that would close the file. */
     private static <T> Mono<T> blocking(Supplier<T> access) {
-        return Mono.fromFuture(() -> CompletableFuture.supplyAsync(access, Schedulers.boundedElastic()::schedule));
+        return Mono.fromFuture(() -> CompletableFuture.supplyAsync(access, FILE_ACCESS::schedule));
     }
 
     private static Random random() {

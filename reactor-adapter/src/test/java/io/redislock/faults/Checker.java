@@ -1,5 +1,8 @@
 package io.redislock.faults;
 
+import io.redislock.faults.Event.Kind;
+import io.redislock.faults.History.Fault;
+import io.redislock.faults.Spans.Span;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -8,10 +11,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
-
-import io.redislock.faults.Event.Kind;
-import io.redislock.faults.History.Fault;
-import io.redislock.faults.Spans.Span;
 
 /**
  * Looks for broken promises in a history. It knows nothing of the library, and of Redis only that a key lives for one
@@ -67,6 +66,7 @@ final class Checker {
             freeLockIsHadSoon(calls);
             keyIsGone(key, calls);
         });
+        history.probes.values().forEach(probes -> violations.addAll(Outages.in(probes)));
     }
 
     /** The one with the fewest events. */
@@ -90,7 +90,8 @@ final class Checker {
                 if (mayHaveBeenLost(last.call(), next.span().from())) {
                     lostExclusions++;
                 } else {
-                    violated("Two holders of " + next.call().key + " for " + millis(Math.min(last.span().to(),
+                    String what = last.call().isSafeWork() ? "Overlapping work under " : "Two holders of ";
+                    violated(what + next.call().key + " for " + millis(Math.min(last.span().to(),
                             next.span().to()) - next.span().from()), last.call(), next.call());
                 }
             }

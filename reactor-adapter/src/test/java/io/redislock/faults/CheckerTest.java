@@ -6,9 +6,10 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -63,6 +64,51 @@ class CheckerTest {
         faults("1000 fault 1 - 0 cut", "1000 over 1 - 0 cut");
 
         assertThat(violations()).containsExactly("Two holders of k for 99 ms");
+    }
+
+    @Test
+    void onlySafeWorkKeepsItsLockAfterACancel() {
+        a("0 begun 1 k 2000 -", "10 granted 1 k 1990 -", "20 cancelled 1 k 0 -");
+        b("0 begun 1 k 2000 -", "30 granted 1 k 2000 -", "90 released 1 k 0 -");
+        assertThat(violations()).isEmpty();
+
+        a("10 entered 1 k 0 -", "50 exited 1 k 0 -");
+        assertThat(violations()).containsExactly("Overlapping work under k for 20 ms");
+    }
+
+    @Test
+    void safeWorkIsCoveredAfterTheMaximumHoldUntilItsLeaseEnds() {
+        a("0 begun 1 k 100 -", "10 entered 1 k 0 -", "10 granted 1 k 100 -", "20 lost 1 k 0 MAX_HOLD_REACHED",
+                "500 exited 1 k 0 -");
+        b("0 begun 1 k 2000 -", "101 granted 1 k 2000 -", "110 released 1 k 0 -");
+        assertThat(violations()).isEmpty();
+
+        b("0 begun 2 k 2000 -", "30 granted 2 k 2000 -", "35 released 2 k 0 -");
+        assertThat(violations()).containsExactly("Overlapping work under k for 5 ms");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"1600 probe 0 k 0 -", "1600 control 0 k 0 timeout"})
+    void outageIsThreeSecondsWithoutALockOrAFailureOfTheControl(String interruption) {
+        faults("0 fault 1 - 1 failover");
+        for (int millis = 0; millis < 3000; millis += 250) {
+            a(millis + " control 0 k 0 -", millis + " probe 0 k 0 unavailable", millis + " probe 0 other 0 -");
+            b(millis + " probe 0 k 0 -");
+        }
+        assertThat(violations()).isEmpty();
+
+        a("3000 control 0 k 0 -");
+        assertThat(violations()).containsExactly("No lock beside k for 3 s, while plain Lettuce worked");
+
+        a(interruption);
+        assertThat(violations()).isEmpty();
+    }
+
+    @Test
+    void processThatStoodStillHadNoOutage() {
+        a("0 control 0 k 0 -", "9000 control 0 k 0 -", "9250 control 0 k 0 -");
+
+        assertThat(violations()).isEmpty();
     }
 
     @Test

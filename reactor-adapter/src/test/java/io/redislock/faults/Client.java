@@ -1,12 +1,15 @@
 package io.redislock.faults;
 
+import io.redislock.faults.Event.Kind;
+import io.redislock.testsupport.Await;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-
-import io.redislock.faults.Event.Kind;
-import io.redislock.testsupport.Await;
+import java.util.Scanner;
+import java.util.concurrent.CancellationException;
+import java.util.stream.IntStream;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Schedulers;
@@ -17,7 +20,21 @@ final class Client {
     private static final int CALLERS = 16;
     private static final Duration PULSE = Duration.ofMillis(100);
 
+    /** The open loop: a call every so often, whether or not the earlier ones have ended. */
+    private static final Duration ARRIVAL = Duration.ofMillis(10);
+
+    /** What the process can be told on its input. A number follows each. */
+    enum Order {
+        /** Start this many calls at once. */
+        SURGE,
+        /** Connect anew, with round trips of this many milliseconds. */
+        MOVE_AWAY,
+        /** Keep the connections, with round trips of this many milliseconds. */
+        ROUND_TRIP
+    }
+
     private static volatile boolean stopping;
+    private static volatile boolean surging;
 
     private Client() {
     }
@@ -26,17 +43,51 @@ final class Client {
     public static void main(String... args) throws IOException {
         Topology topology = Topology.valueOf(args[0]);
         try (Recorder recorder = new Recorder(Path.of(args[1]), args[2]);
-                Redis redis = new Redis(topology, List.of(args).subList(4, args.length))) {
+                Redis redis = new Redis(topology, List.of(args).subList(4, args.length));
+                Probes probes = new Probes(Probes.acquisitionOf(redis.locks()), key -> script(redis, key), recorder)) {
             Calls calls = new Calls(redis.locks(), topology.isFenced(), recorder, new Ledger(Path.of(args[3])));
             pulse(timers(), () -> recorder.write(Kind.ALIVE, System.nanoTime()));
-            pulse(redis.answer().then(timers()), () -> recorder.write(Kind.ANSWERED, System.nanoTime()));
+            pulse(redis.control.answer().then(timers()), () -> recorder.write(Kind.ANSWERED, System.nanoTime()));
+            IntStream.range(0, topology == Topology.CLUSTER ? Calls.HOT_KEYS : 1)
+                    .forEach(index -> probes.watch(Calls.KEYS + index));
             System.out.println("ready");
+            Flux<Void> openLoop = Flux.interval(ARRIVAL).takeWhile(tick -> !stopping)
+                    .flatMap(tick -> calls.arrival(), Integer.MAX_VALUE);
             var callers = Flux.range(0, CALLERS)
-                    .flatMap(caller -> calls.one().repeat(() -> !stopping), CALLERS).then().toFuture();
-            System.in.read(); // until the end: nothing is written there
+                    .flatMap(caller -> calls.one().repeat(() -> !stopping), CALLERS)
+                    .mergeWith(openLoop).then().toFuture();
+            obey(calls, redis.distance);
             stopping = true;
             Await.within(Await.PATIENCE, callers::isDone); // if not, the calls without an outcome tell
         }
+    }
+
+    /** Until the input ends. Confirms each order when it has been carried out. */
+    private static void obey(Calls calls, Distance distance) {
+        Scanner orders = new Scanner(System.in, StandardCharsets.UTF_8);
+        while (orders.hasNext()) {
+            Order order = Order.valueOf(orders.next());
+            int number = orders.nextInt();
+            switch (order) {
+                case SURGE -> {
+                    surging = true;
+                    var surge = Flux.range(0, number).flatMap(call -> calls.arrival(), number).then().toFuture();
+                    Await.within(Await.PATIENCE, surge::isDone);
+                    surging = false;
+                }
+                case MOVE_AWAY -> {
+                    distance.roundTrip(number);
+                    distance.disconnect();
+                }
+                case ROUND_TRIP -> distance.roundTrip(number);
+            }
+            System.out.println("done");
+        }
+    }
+
+    /** During a surge the control proves nothing: the locks have a backlog, and it has none. */
+    private static Mono<Void> script(Redis redis, String key) {
+        return surging ? Mono.error(new CancellationException("surge")) : redis.control.script(key);
     }
 
     /** Completes when all threads have run that signal timeouts and losses: on a busy machine each may come late. */

@@ -1,13 +1,12 @@
 package io.redislock.faults;
 
+import io.redislock.testsupport.Await;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-
-import io.redislock.testsupport.Await;
 
 /** A JVM that runs {@link Client}. It ends by itself when this one does. */
 final class ClientProcess {
@@ -44,6 +43,19 @@ final class ClientProcess {
     void kill() {
         process.destroyForcibly();
         Await.until("the client has died", () -> !process.isAlive());
+    }
+
+    /** Returns when the order has been carried out. A dead process ignores it. */
+    void order(Client.Order order, int number) {
+        if (!isAlive()) {
+            return;
+        }
+        try {
+            process.outputWriter().append(order + " " + number + "\n").flush();
+            process.inputReader().readLine();
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
     }
 
     /** Lets its callers come to an end. */

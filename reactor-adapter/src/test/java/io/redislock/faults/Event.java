@@ -28,8 +28,12 @@ record Event(String process, long nanos, Kind kind, long call, String key, long 
         BUSY, UNAVAILABLE,
         /** The call failed in a way that no caller is told to expect: the note. */
         FAILED,
-        /** The caller is about to cancel, and relies on nothing from here on. */
+        /** The caller is about to cancel, and relies on nothing from here on, except in work that has entered. */
         CANCELLED,
+        /** Work begins in a form that keeps the lock until it has ended, even after a cancel. */
+        ENTERED,
+        /** That work has ended. */
+        EXITED,
         /** The holder is about to release. */
         RELEASED,
         /** The holder was told of a loss. The note is the reason. */
@@ -41,6 +45,10 @@ record Event(String process, long nanos, Kind kind, long call, String key, long 
         ALIVE,
         /** Its Redis has answered. Comes ten times a second. */
         ANSWERED,
+        /** Plain Lettuce has run a script in the slot of the key. The note is its error, if it failed. */
+        CONTROL,
+        /** A free lock in the slot of the key was acquired. The note is the error, if it was not. */
+        PROBE,
         /** The process has ended in order: all its calls should have an outcome. */
         ENDED,
 
@@ -61,6 +69,11 @@ record Event(String process, long nanos, Kind kind, long call, String key, long 
         String[] words = line.split(" ", 6);
         return new Event(process, Long.parseLong(words[0]), Kind.valueOf(words[1].toUpperCase(Locale.ROOT)),
                 Long.parseLong(words[2]), words[3], Long.parseLong(words[4]), words[5]);
+    }
+
+    /** Of a probe or the control. */
+    boolean succeeded() {
+        return note.equals(NOTHING);
     }
 
     String line() {

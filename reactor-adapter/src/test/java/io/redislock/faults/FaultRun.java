@@ -1,5 +1,6 @@
 package io.redislock.faults;
 
+import io.redislock.faults.History.Fault;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -10,8 +11,6 @@ import java.util.Map;
 import java.util.Random;
 import java.util.TreeMap;
 import java.util.stream.Stream;
-
-import io.redislock.faults.History.Fault;
 
 /**
  * Runs rounds of a minute, checks the history of each, and stops at the first that has a violation. The seeds of
@@ -52,6 +51,10 @@ public final class FaultRun {
         System.out.println("In all, " + all);
         if (all.handedOn() == 0 && topology != Topology.REDLOCK) { // which never does
             System.out.println("No lock was handed on within a process, so that was not tested.");
+            passed = false;
+        }
+        if (all.workedAfterCancel() == 0 || all.controlScripts() == 0) {
+            System.out.println("No work outlived a cancel, or the control never worked, so that was not tested.");
             passed = false;
         }
         System.out.println("Faults: " + faults);

@@ -33,6 +33,8 @@ final class History {
     final Map<String, List<Call>> callsByKey = new TreeMap<>();
     /** The events that say that a key is on a server. */
     final Map<String, List<Event>> seenKeys = new HashMap<>();
+    /** The results of the probes and of the control, for each process and key. */
+    final Map<String, List<Event>> probes = new TreeMap<>();
     private final Map<String, Long> ends = new HashMap<>();
     private final Set<String> endedInOrder = new HashSet<>();
     private final Map<String, Spans> still = new HashMap<>();
@@ -52,6 +54,8 @@ final class History {
                 case FAULT -> begun.put(event.call(), event);
                 case OVER -> faults.add(fault(begun.remove(event.call()), event.nanos()));
                 case SEEN -> seenKeys.computeIfAbsent(event.key(), first -> new ArrayList<>()).add(event);
+                case PROBE, CONTROL ->
+                        probes.computeIfAbsent(event.process() + event.key(), first -> new ArrayList<>()).add(event);
                 case ENDED -> endedInOrder.add(event.process());
                 default -> calls.computeIfAbsent(event.process() + event.call(), absent -> {
                     Call call = new Call(event.process(), event.key());

@@ -1,20 +1,30 @@
 package io.redislock.faults;
 
+import io.lettuce.core.ClientOptions;
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.SetArgs;
+import io.lettuce.core.api.sync.RedisCommands;
+import io.redislock.LockOptions;
+import io.redislock.faults.Event.Kind;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.FaultProxy;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
-
-import io.lettuce.core.RedisClient;
-import io.lettuce.core.api.sync.RedisCommands;
-import io.redislock.testsupport.Await;
-import io.redislock.testsupport.EmbeddedRedis;
-import io.redislock.testsupport.FaultProxy;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import reactor.core.Disposable;
+import reactor.core.publisher.Mono;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -131,6 +141,49 @@ class MutantsTest {
         });
     }
 
+    @ParameterizedTest
+    @EnumSource(names = {"FINISH_ON_CANCEL", "CALLABLE"})
+    void releaseAtTheCancel(Form form) {
+        ReactiveRedisLocks locks = ReactiveRedisLocks.create(client(server().uri()));
+        open.add(0, () -> locks.close().block(Await.PATIENCE));
+        Recorder recorder = opened(new Recorder(folder, "a"));
+        LockOptions options = LockOptions.defaults().expiry(LONG).noWait().commandTimeout(Await.PATIENCE);
+        Recorder.Entry first = recorder.begin(KEY, LONG);
+        CompletableFuture<RedisLock> working = new CompletableFuture<>();
+        CompletableFuture<Void> end = new CompletableFuture<>();
+        open.add(0, () -> end.complete(null));
+        Disposable call = form.call(locks, KEY, options, first, lock -> {
+            working.complete(lock);
+            return form == Form.CALLABLE ? Mono.justOrEmpty(end.join()) : Mono.fromFuture(end);
+        }).subscribe();
+        RedisLock lock = working.join();
+        first.write(Kind.CANCELLED);
+        call.dispose();
+        assertThat(locks.acquire(KEY, options).blockOptional()).as("the library keeps the lock").isEmpty();
+
+        lock.release().block(); // the mutant does not
+        form.call(locks, KEY, options, recorder.begin(KEY, LONG), next -> Mono.empty()).block();
+
+        assertThat(violations()).anyMatch(violation -> violation.contains("Overlapping work"));
+    }
+
+    @Test
+    void connectionThatIsNeverReplaced() {
+        FaultProxy proxy = opened(FaultProxy.to(server()));
+        RedisClient client = client(proxy.uri());
+        client.setOptions(ClientOptions.builder().autoReconnect(false).build());
+        var redis = client.connect().async();
+        Control control = opened(
+                new Control(Topology.SINGLE, List.of(RedisURI.create(proxy.uri())), client.getResources()));
+        opened(new Probes(key -> Mono.fromCompletionStage(redis.set(key, "owner", new SetArgs().nx())), control::script,
+                opened(new Recorder(folder, "a")))).watch(KEY);
+
+        proxy.cut();
+
+        Await.until("the checker sees it",
+                () -> violations().stream().anyMatch(violation -> violation.contains("while plain Lettuce worked")));
+    }
+
     private List<String> violations() {
         return new Checker(History.read(folder), Duration.ZERO).violations.stream()
                 .map(Checker.Violation::what).toList();
@@ -141,9 +194,13 @@ class MutantsTest {
     }
 
     private RedisCommands<String, String> connect(String uri) {
+        return client(uri).connect().sync();
+    }
+
+    private RedisClient client(String uri) {
         RedisClient client = RedisClient.create(uri);
         open.add(0, client::shutdown);
-        return client.connect().sync();
+        return client;
     }
 
     private NaiveLocks locks(String process, Duration expiry, RedisCommands<String, String> server) {

@@ -1,5 +1,7 @@
 package io.redislock.faults;
 
+import io.redislock.faults.Event.Kind;
+import io.redislock.reactor.RedisLock;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.io.UncheckedIOException;
@@ -9,9 +11,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.OptionalLong;
 import java.util.concurrent.atomic.AtomicLong;
-
-import io.redislock.faults.Event.Kind;
-import io.redislock.reactor.RedisLock;
 
 /** Appends what one process sees to a file of its own. Each line is written at once, so it outlives the process. */
 final class Recorder implements AutoCloseable {
@@ -70,7 +69,8 @@ final class Recorder implements AutoCloseable {
 
         private final long call;
         private final String key;
-        private volatile boolean granted;
+        private boolean granted;
+        private boolean lostBeforeWork;
         private volatile long reliedOnUntil;
 
         private Entry(long call, String key) {
@@ -85,7 +85,10 @@ final class Recorder implements AutoCloseable {
             lock.lost().subscribe(reason -> write(Kind.LOST, 0, reason.name()));
         }
 
-        void granted(long now, long untilNanos, OptionalLong token) {
+        synchronized void granted(long now, long untilNanos, OptionalLong token) {
+            if (lostBeforeWork) {
+                return; // the error overtook work that was just beginning on another thread
+            }
             granted = true;
             reliedOnUntil = untilNanos;
             write(now, Kind.GRANTED, untilNanos,
@@ -109,8 +112,25 @@ final class Recorder implements AutoCloseable {
             write(Kind.RELEASED);
         }
 
-        boolean wasGranted() {
-            return granted;
+        /** The first thing that safe work does. */
+        void entered(RedisLock lock) {
+            write(Kind.ENTERED);
+            granted(lock);
+        }
+
+        /** The last thing that safe work does. */
+        void exited(RedisLock lock) {
+            look(lock);
+            write(Kind.EXITED);
+        }
+
+        /** The call failed with a loss. If its work has not begun, it had the lock for no time. */
+        synchronized void failedWithLoss() {
+            if (!granted) {
+                long now = System.nanoTime();
+                granted(now, now, OptionalLong.empty());
+                lostBeforeWork = true;
+            }
         }
 
         void write(Kind kind) {

@@ -1,11 +1,5 @@
 package io.redislock.faults;
 
-import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
-import java.util.concurrent.CompletionStage;
-import java.util.function.Supplier;
-
 import io.lettuce.core.AbstractRedisClient;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
@@ -14,22 +8,26 @@ import io.lettuce.core.resource.ClientResources;
 import io.lettuce.core.resource.Delay;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
-import reactor.core.publisher.Flux;
-import reactor.core.publisher.Mono;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 
 /** What a client process has of Redis: its locks, and a way to see whether the servers answer. */
 final class Redis implements AutoCloseable {
 
+    final Distance distance = new Distance();
+    final Control control;
+
     private final List<AbstractRedisClient> clients = new ArrayList<>();
     /** Connects again at once, and not later and later. */
-    private final ClientResources resources =
-            ClientResources.builder().reconnectDelay(Delay.constant(Duration.ofMillis(50))).build();
-    private final List<Supplier<CompletionStage<?>>> questions = new ArrayList<>();
+    private final ClientResources resources = ClientResources.builder()
+            .nettyCustomizer(distance).reconnectDelay(Delay.constant(Duration.ofMillis(50))).build();
     private final ReactiveRedisLocks locks;
 
     /** Connects, and blocks for it. Several addresses are nodes of a Cluster, or independent servers. */
     Redis(Topology topology, List<String> addresses) {
         List<RedisURI> uris = addresses.stream().map(RedisURI::create).toList();
+        control = new Control(topology, uris, resources);
         locks = switch (topology) {
             case SINGLE, SENTINEL -> ReactiveRedisLocks.create(client(uris.get(0)));
             case CLUSTER -> ReactiveRedisLocks.create(cluster(uris));
@@ -40,14 +38,12 @@ final class Redis implements AutoCloseable {
     private RedisClient client(RedisURI uri) {
         RedisClient client = RedisClient.create(resources, uri);
         clients.add(client);
-        questions.add(client.connect().async()::dbsize);
         return client;
     }
 
     private RedisClusterClient cluster(List<RedisURI> uris) {
         RedisClusterClient client = RedisClusterClient.create(resources, uris);
         clients.add(client);
-        questions.add(client.connect().async()::dbsize);
         return client;
     }
 
@@ -55,15 +51,11 @@ final class Redis implements AutoCloseable {
         return locks;
     }
 
-    /** Completes when all servers have answered. */
-    Mono<Void> answer() {
-        return Flux.fromIterable(questions).flatMap(Mono::fromCompletionStage).then();
-    }
-
     @Override
     public void close() {
         locks.close().block(Await.PATIENCE);
         clients.forEach(AbstractRedisClient::shutdown);
+        control.close();
         resources.shutdown();
     }
 }

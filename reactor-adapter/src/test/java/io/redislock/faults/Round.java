@@ -1,5 +1,9 @@
 package io.redislock.faults;
 
+import io.lettuce.core.RedisException;
+import io.redislock.faults.Event.Kind;
+import io.redislock.faults.Servers.Scenario;
+import io.redislock.testsupport.ProcessSignal;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -12,16 +16,12 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 
-import io.lettuce.core.RedisException;
-import io.redislock.faults.Event.Kind;
-import io.redislock.faults.Servers.Scenario;
-import io.redislock.testsupport.ProcessSignal;
-
 /** Processes that use locks on new servers, while faults come in bursts. Between them all must work. */
 final class Round implements AutoCloseable {
 
     private static final int CLIENTS = 3;
     private static final int LONGEST_BURST = 4;
+    private static final int SURGE = 3_000;
     /** A command that comes late can leave a key for one expiry. */
     static final Duration RECOVERY = Calls.LONGEST_EXPIRY.plusSeconds(1);
     private static final Duration CALM = RECOVERY.plusSeconds(3);
@@ -124,7 +124,19 @@ final class Round implements AutoCloseable {
                         ProcessSignal.proceed(client.pid());
                     }
                 }),
+                new Scenario("calls surge", false,
+                        random -> clients.get(random.nextInt(CLIENTS)).order(Client.Order.SURGE, SURGE)),
+                new Scenario("long round trips", false, this::longRoundTrips),
                 new Scenario("client dies", false, random -> clients.get(random.nextInt(CLIENTS)).kill()));
+    }
+
+    /** Lasts for enough round trips to connect, and then to show one of the {@link Outages}. */
+    private void longRoundTrips(Random random) {
+        ClientProcess client = clients.get(random.nextInt(CLIENTS));
+        Duration roundTrip = random.nextBoolean() ? Distance.LONGEST : Probes.CONTROL_PERIOD;
+        client.order(Client.Order.MOVE_AWAY, (int) roundTrip.toMillis());
+        Servers.pause(roundTrip.multipliedBy(20));
+        client.order(Client.Order.ROUND_TRIP, 0);
     }
 
     /** Records which keys there are, and when locks may have been lost because other servers have them. */

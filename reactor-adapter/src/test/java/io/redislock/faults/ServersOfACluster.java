@@ -1,18 +1,21 @@
 package io.redislock.faults;
 
+import io.lettuce.core.cluster.SlotHash;
+import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.RedisCluster;
+import io.redislock.testsupport.SlotRange;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
 
-import io.redislock.testsupport.EmbeddedRedis;
-import io.redislock.testsupport.RedisCluster;
-
 /** Three masters with a replica each. */
 final class ServersOfACluster implements Servers {
 
     private static final int MASTERS = 3;
+    /** How many slots on either side of a key's slot move with it. Too few for a master to run out of slots. */
+    private static final int NEIGHBOURS = 128;
 
     private final RedisCluster cluster = RedisCluster.start(MASTERS, 1, KEEPS_DATA);
 
@@ -29,6 +32,13 @@ final class ServersOfACluster implements Servers {
         all.add(new Scenario("master hands over", false,
                 random -> cluster.failover(cluster.masterOf(Calls.hotKey(random)))));
         all.add(new Scenario("slot moves", false, this::moveSlot));
+        all.add(new Scenario("shard is added and removed", false, this::addAndRemoveShard));
+        if (cluster.canMigrateAtomically()) {
+            all.add(new Scenario("atomic migration", false, random -> {
+                String key = Calls.hotKey(random);
+                cluster.migrateAtomically(slotsAround(key), otherMaster(key, random));
+            }));
+        }
         return all;
     }
 
@@ -45,20 +55,44 @@ final class ServersOfACluster implements Servers {
 
     private void moveSlot(Random random) {
         String key = Calls.hotKey(random);
+        cluster.moveSlot(key, otherMaster(key, random));
+    }
+
+    /**
+     * The removed node keeps running. Synchronized, so that {@link #owners} does not take the fourth master for a
+     * failover, which would excuse lost locks.
+     */
+    private synchronized void addAndRemoveShard(Random random) {
+        String key = Calls.hotKey(random);
+        SlotRange slots = slotsAround(key);
+        EmbeddedRedis added = cluster.addShard(0);
+        cluster.moveSlots(slots, added);
+        Servers.pause(random, 5_000);
+        cluster.removeShard(added, otherMaster(key, random));
+    }
+
+    private SlotRange slotsAround(String key) {
+        int slot = SlotHash.getSlot(key);
+        SlotRange owned = cluster.slotsOf(cluster.masterOf(key)).stream()
+                .filter(range -> range.first() <= slot && slot <= range.last()).findFirst().orElseThrow();
+        return new SlotRange(Math.max(owned.first(), slot - NEIGHBOURS), Math.min(owned.last(), slot + NEIGHBOURS));
+    }
+
+    private EmbeddedRedis otherMaster(String key, Random random) {
         EmbeddedRedis source = cluster.masterOf(key);
         List<EmbeddedRedis> others = cluster.masters().stream().filter(node -> node != source).toList();
-        cluster.moveSlot(key, others.get(random.nextInt(others.size())));
+        return others.get(random.nextInt(others.size()));
     }
 
     @Override
-    public String owners() {
+    public synchronized String owners() {
         List<EmbeddedRedis> masters = cluster.masters();
         return masters.size() == MASTERS
                 ? masters.stream().map(EmbeddedRedis::uri).collect(Collectors.joining(" ")) : "";
     }
 
     @Override
-    public List<String> keys() {
+    public synchronized List<String> keys() {
         return cluster.masters().stream().flatMap(node -> Servers.keysOn(node).stream()).toList();
     }
 

@@ -1,14 +1,14 @@
 package io.redislock.faults;
 
-import java.util.ArrayList;
-import java.util.List;
-import java.util.function.Consumer;
-import java.util.stream.Collectors;
-
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisNode;
 import io.redislock.testsupport.ReplicatedRedis;
 import io.redislock.testsupport.Sentinels;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Consumer;
+import java.util.stream.Collectors;
 
 /** A primary and two replicas, one of which Sentinels promote when the primary fails. */
 final class ServersWithSentinels implements Servers {
@@ -28,6 +28,13 @@ final class ServersWithSentinels implements Servers {
         all.add(failover("primary dies", RedisNode::kill, RedisNode::restart));
         all.add(failover("primary is cut off", RedisNode::cutOff, RedisNode::reconnect));
         all.add(failover("SENTINEL FAILOVER", primary -> sentinels.failover(), old -> { }));
+        all.add(new Scenario("first Sentinel misses a failover", true, random -> {
+            try (StaleSentinel stale = new StaleSentinel(redis, sentinels)) {
+                stale.missFailover();
+                awaitOnePrimary();
+                Servers.pause(Duration.ofSeconds(5)); // long enough to show an outage
+            }
+        }));
         return all;
     }
 
@@ -37,10 +44,14 @@ final class ServersWithSentinels implements Servers {
             fault.accept(old);
             sentinels.primaryOtherThan(old);
             end.accept(old);
-            Await.until("all follow the new primary", () -> {
-                RedisNode primary = redis.primary();
-                return redis.nodes().stream().allMatch(node -> node == primary || node.follows(primary));
-            });
+            awaitOnePrimary();
+        });
+    }
+
+    private void awaitOnePrimary() {
+        Await.until("all follow the new primary", () -> {
+            RedisNode primary = redis.primary();
+            return redis.nodes().stream().allMatch(node -> node == primary || node.follows(primary));
         });
     }
 

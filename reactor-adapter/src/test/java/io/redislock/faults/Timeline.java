@@ -1,5 +1,8 @@
 package io.redislock.faults;
 
+import io.redislock.faults.Event.Kind;
+import io.redislock.faults.History.Fault;
+import io.redislock.faults.Spans.Span;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -7,10 +10,6 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.stream.Stream;
-
-import io.redislock.faults.Event.Kind;
-import io.redislock.faults.History.Fault;
-import io.redislock.faults.Spans.Span;
 
 /**
  * A page that shows a round: the faults, and below them for each key who held it and what was lost. Keys that few
@@ -119,7 +118,7 @@ final class Timeline {
 
     private void key(String key) {
         text(0, y + TEXT, key);
-        List<Call> calls = history.callsByKey.get(key);
+        List<Call> calls = history.callsByKey.getOrDefault(key, List.of());
         for (String process : processes) {
             if (to - from < FEW_CALLS) {
                 calls.stream().filter(call -> call.process.equals(process)).forEach(this::waiting);
