@@ -40,6 +40,8 @@ public final class LockOptions {
     private final Duration holdAtLeast;
     private final boolean fenced;
     private final boolean finishOnCancel;
+    /** Cached, or each lock around work would keep a copy. A race only makes an equal one. */
+    private @Nullable LockOptions aroundWork;
 
     private LockOptions(Draft draft) {
         this.name = draft.name;
@@ -211,7 +213,12 @@ public final class LockOptions {
 
     /** {@return these options for a lock around work: renewed for an hour at most, if nothing was said about it} */
     public LockOptions aroundWork() {
-        return maxHold == null ? maxHold(LONGEST_WORK) : this;
+        LockOptions known = aroundWork;
+        if (known == null) {
+            known = maxHold == null ? maxHold(LONGEST_WORK) : this;
+            aroundWork = known;
+        }
+        return known;
     }
 
     private LockOptions maxHold(Duration longest) {

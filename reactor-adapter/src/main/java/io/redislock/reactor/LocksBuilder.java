@@ -51,7 +51,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
     private String keyPrefix = "";
     private LockOptions defaults = LockOptions.defaults();
     private final List<LockListener> listeners = new ArrayList<>();
-    private int maxPending = LocksSettings.MAX_PENDING;
+    private @Nullable Integer maxPending;
     private Duration drainTimeout = Duration.ZERO;
     private Duration closeTimeout = LocksSettings.CLOSE_TIMEOUT;
     private Duration fencingRetention = LocksSettings.FENCING_RETENTION;

@@ -11,18 +11,17 @@ import reactor.core.scheduler.Scheduler;
  * What the builder has collected, apart from how to connect.
  *
  * @param scheduler the one that the application has configured, if any
+ * @param maxPending {@code null} to follow the heap
  */
 record LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> listeners,
         @Nullable Scheduler scheduler, Duration fencingRetention, Duration drainTimeout, Duration closeTimeout,
-        int maxPending) {
+        @Nullable Integer maxPending) {
 
     /** A day: no server's clock should be further behind after a failover or a new set-up. */
     static final Duration FENCING_RETENTION = Duration.ofHours(24);
     static final Duration CLOSE_TIMEOUT = Duration.ofSeconds(5);
-    /** A pending call takes about a kilobyte, without what its caller keeps. */
-    static final int MAX_PENDING = (int) Math.min(Integer.MAX_VALUE, Runtime.getRuntime().maxMemory() / 1536);
 
     LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> listeners) {
-        this(keyPrefix, defaults, listeners, null, FENCING_RETENTION, Duration.ZERO, CLOSE_TIMEOUT, MAX_PENDING);
+        this(keyPrefix, defaults, listeners, null, FENCING_RETENTION, Duration.ZERO, CLOSE_TIMEOUT, null);
     }
 }

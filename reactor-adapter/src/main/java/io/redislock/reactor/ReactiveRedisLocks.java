@@ -532,7 +532,8 @@ public interface ReactiveRedisLocks {
          * and {@link #query}, fail at once with {@link io.redislock.LockUnavailableException}. Held locks do not count,
          * and renewals and releases are never refused.
          *
-         * @param maxPending positive; by default one for each 1.5 KB of the maximum heap
+         * @param maxPending positive; by default one for each 1.5 KB of the maximum heap, or two on keys that are
+         *     already in use in this process
          * @return this builder
          */
         default Builder maxPending(int maxPending) {

@@ -16,6 +16,9 @@ import reactor.util.context.ContextView;
  */
 final class Renewal extends Deadline {
 
+    /** Delays are rounded up to such a part of the period. A jitter of any length would need a timer task each. */
+    private static final int PARTS = 80;
+
     private final HeldLease held;
     private final WeakReference<Object> handle;
     private final RenewalSchedule schedule;
@@ -40,7 +43,10 @@ final class Renewal extends Deadline {
     }
 
     private void plan(Duration delay) {
-        held.environment().deadlines().set(this, schedule.period(), delay);
+        long period = schedule.period().toNanos();
+        long early = period - delay.toNanos();
+        Duration in = early > period / 2 ? delay : delay.plusNanos(early % (period / PARTS));
+        held.environment().deadlines().set(this, early > period / 2 ? schedule.period() : in, in);
         if (stopped) {
             unset(); // it was stopped in between
         }

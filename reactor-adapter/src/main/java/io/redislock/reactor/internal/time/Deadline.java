@@ -9,6 +9,8 @@ import reactor.core.Disposables;
  */
 public abstract class Deadline {
 
+    private static final Disposable NONE = Disposables.disposed();
+
     /** This field and the next three are guarded by the queue. */
     @Nullable Deadline before;
     @Nullable Deadline after;
@@ -16,7 +18,7 @@ public abstract class Deadline {
     boolean queued;
     volatile @Nullable DeadlineQueue queue;
     /** The task of a deadline that does not fit into a queue. */
-    volatile Disposable alone = Disposables.disposed();
+    volatile Disposable alone = NONE;
 
     /** The deadline has passed. Called on a timer thread. */
     protected abstract void due();

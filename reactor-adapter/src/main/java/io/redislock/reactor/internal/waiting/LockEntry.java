@@ -45,6 +45,8 @@ import reactor.core.scheduler.Schedulers;
  */
 final class LockEntry {
 
+    private static final Disposable NO_TIMER = Disposables.disposed();
+
     private final LockTable table;
     private final String key;
     private final WaitQueue waiters = new WaitQueue();
@@ -56,7 +58,7 @@ final class LockEntry {
     /** Present while Redis owes an answer. */
     private @Nullable CommandTimeouts timeouts;
     private boolean gone;
-    private Disposable timer = Disposables.disposed();
+    private Disposable timer = NO_TIMER;
     private long timerNanos = LockTable.NEVER;
     /** What follows from the event that is being handled. */
     private Steps steps = new Steps();

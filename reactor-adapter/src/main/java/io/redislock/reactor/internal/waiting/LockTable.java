@@ -65,6 +65,10 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
         return store.window(key);
     }
 
+    boolean isInUse(LockKey key) {
+        return entries.containsKey(key.onTheWire());
+    }
+
     void join(Waiter waiter) {
         String key = waiter.key().onTheWire();
         while (!entry(key).join(waiter)) {

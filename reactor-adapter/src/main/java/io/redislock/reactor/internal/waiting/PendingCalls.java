@@ -5,25 +5,37 @@ import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.store.Unavailable;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
 
 /** Counts the calls that wait for a lock or for Redis, and refuses those beyond the limit. */
 public final class PendingCalls {
 
-    private final int limit;
-    private final LockListener listener;
-    private final AtomicInteger count = new AtomicInteger();
+    /** A call takes about two thirds of this, without what its caller keeps, and half as much if its key is in use. */
+    private static final int HEAP_PER_CALL = 1536;
+    private static final int WHOLE = 2;
+    private static final int HALF = 1;
 
-    public PendingCalls(int limit, LockListener listener) {
-        this.limit = limit;
+    private final long limit;
+    private final boolean followsHeap;
+    private final LockListener listener;
+    private final AtomicLong count = new AtomicLong();
+
+    /** @param configured {@code null} for as many as the heap has room for */
+    public PendingCalls(@Nullable Integer configured, LockListener listener) {
+        this.followsHeap = configured == null;
+        this.limit = configured == null ? Runtime.getRuntime().maxMemory() / HEAP_PER_CALL : configured;
         this.listener = listener;
     }
 
+    int weight(boolean keyInUse) {
+        return followsHeap && keyInUse ? HALF : WHOLE;
+    }
+
     /** Counts a call until {@link #end} and returns {@code null}, or returns the error that refuses it. */
-    @Nullable LockUnavailableException begin(LockKey key, LockOptions options) {
-        for (int before = count.get(); before < limit; before = count.get()) {
-            if (count.compareAndSet(before, before + 1)) {
+    @Nullable LockUnavailableException begin(LockKey key, LockOptions options, int weight) {
+        for (long before = count.get(); before < WHOLE * limit; before = count.get()) {
+            if (count.compareAndSet(before, before + weight)) {
                 return null;
             }
         }
@@ -32,7 +44,7 @@ public final class PendingCalls {
                 false);
     }
 
-    void end() {
-        count.decrementAndGet();
+    void end(int weight) {
+        count.addAndGet(-weight);
     }
 }

@@ -27,7 +27,8 @@ public final class SingleCall<T> extends Ticket {
 
     /** To be subscribed to once, at once, and never cancelled: use {@link #withdraw}. */
     public Mono<T> run(LockTable table, LockKey key, boolean urgent) {
-        Throwable refusal = table.pending().begin(key, options);
+        int weight = table.pending().weight(false);
+        Throwable refusal = table.pending().begin(key, options, weight);
         if (refusal != null) {
             return Mono.error(refusal);
         }
@@ -35,7 +36,7 @@ public final class SingleCall<T> extends Ticket {
         return turn.asMono().flatMap(command)
                 .doOnSuccess(answer -> leave())
                 .doOnError(this::leave)
-                .doOnTerminate(table.pending()::end);
+                .doOnTerminate(() -> table.pending().end(weight));
     }
 
     @Override

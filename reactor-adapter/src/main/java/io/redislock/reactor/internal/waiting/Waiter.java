@@ -41,7 +41,7 @@ public final class Waiter extends Mono<HeldLease> {
     private @Nullable CoreSubscriber<? super HeldLease> actual;
     private volatile boolean cancelled;
     private boolean nested;
-    private boolean pending;
+    private int pendingWeight;
 
     /** These five belong to the {@link WaitQueue}. */
     @Nullable Waiter previous;
@@ -76,10 +76,11 @@ public final class Waiter extends Mono<HeldLease> {
         nested = WorkScope.encloses(subscriber.currentContext());
         subscriber.onSubscribe(Operators.emptySubscription());
         StoreFailure unreachable = environment.store().unreachable(key, options.commandTimeout());
-        Throwable refusal = unreachable == null ? table.pending().begin(key, options)
+        int weight = table.pending().weight(table.isInUse(key));
+        Throwable refusal = unreachable == null ? table.pending().begin(key, options, weight)
                 : Unavailable.unavailable(key, unreachable);
-        pending = refusal == null;
         if (refusal == null) {
+            pendingWeight = weight;
             table.join(this);
         } else {
             unavailable(refusal);
@@ -226,9 +227,7 @@ public final class Waiter extends Mono<HeldLease> {
     }
 
     private void waitEnded() {
-        if (pending) {
-            table.pending().end();
-        }
+        table.pending().end(pendingWeight);
         if (waitingReported) {
             environment.listener().waitEnded(options.name(), key.name());
         }
