@@ -39,20 +39,24 @@ final class Client {
     private Client() {
     }
 
-    /** Takes the topology, the folder of the history, its own name, the file of the numbers, and the servers' URIs. */
+    /**
+     * Takes the topology, the folder of the history, its own name, the file of the numbers, whether to run an open loop
+     * too, and the servers' URIs.
+     */
     public static void main(String... args) throws IOException {
         Topology topology = Topology.valueOf(args[0]);
         try (Recorder recorder = new Recorder(Path.of(args[1]), args[2]);
-                Redis redis = new Redis(topology, List.of(args).subList(4, args.length));
+                Redis redis = new Redis(topology, List.of(args).subList(5, args.length));
                 Probes probes = new Probes(Probes.acquisitionOf(redis.locks()), key -> script(redis, key), recorder)) {
             Calls calls = new Calls(redis.locks(), topology.isFenced(), recorder, new Ledger(Path.of(args[3])));
             pulse(timers(), () -> recorder.write(Kind.ALIVE, System.nanoTime()));
             pulse(redis.control.answer().then(timers()), () -> recorder.write(Kind.ANSWERED, System.nanoTime()));
             IntStream.range(0, topology == Topology.CLUSTER ? Calls.HOT_KEYS : 1)
                     .forEach(index -> probes.watch(Calls.KEYS + index));
+            calls.arrival().block(); // loads the classes while the start still counts as a fault
             System.out.println("ready");
-            Flux<Void> openLoop = Flux.interval(ARRIVAL).takeWhile(tick -> !stopping)
-                    .flatMap(tick -> calls.arrival(), Integer.MAX_VALUE);
+            Flux<Void> openLoop = !Boolean.parseBoolean(args[4]) ? Flux.empty() : Flux.interval(ARRIVAL)
+                    .takeWhile(tick -> !stopping).flatMap(tick -> calls.arrival(), Integer.MAX_VALUE);
             var callers = Flux.range(0, CALLERS)
                     .flatMap(caller -> calls.one().repeat(() -> !stopping), CALLERS)
                     .mergeWith(openLoop).then().toFuture();
@@ -96,6 +100,7 @@ final class Client {
     }
 
     private static void pulse(Mono<Void> sign, Runnable record) {
+        record.run(); // so that a late first sign is a gap too
         Mono.defer(() -> sign).timeout(Duration.ofSeconds(1)).doOnSuccess(done -> record.run())
                 .onErrorComplete() // the missing line says so
                 .then(Mono.delay(PULSE)).repeat().subscribe();

@@ -15,6 +15,9 @@ import java.util.List;
 /** What a client process has of Redis: its locks, and a way to see whether the servers answer. */
 final class Redis implements AutoCloseable {
 
+    /** Low, so that a surge is refused in part. */
+    static final int MAX_PENDING = 1_000;
+
     final Distance distance = new Distance();
     final Control control;
 
@@ -28,11 +31,12 @@ final class Redis implements AutoCloseable {
     Redis(Topology topology, List<String> addresses) {
         List<RedisURI> uris = addresses.stream().map(RedisURI::create).toList();
         control = new Control(topology, uris, resources);
-        locks = switch (topology) {
-            case SINGLE, SENTINEL -> ReactiveRedisLocks.create(client(uris.get(0)));
-            case CLUSTER -> ReactiveRedisLocks.create(cluster(uris));
-            case REDLOCK -> ReactiveRedisLocks.redlock(uris.stream().map(this::client).toList());
+        ReactiveRedisLocks.Builder builder = switch (topology) {
+            case SINGLE, SENTINEL -> ReactiveRedisLocks.builder(client(uris.get(0)));
+            case CLUSTER -> ReactiveRedisLocks.builder(cluster(uris));
+            case REDLOCK -> ReactiveRedisLocks.builder(uris.stream().map(this::client).toList());
         };
+        locks = builder.maxPending(MAX_PENDING).build();
     }
 
     private RedisClient client(RedisURI uri) {

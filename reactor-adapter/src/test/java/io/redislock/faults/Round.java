@@ -12,16 +12,18 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Random;
-import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
 
 /** Processes that use locks on new servers, while faults come in bursts. Between them all must work. */
 final class Round implements AutoCloseable {
 
     private static final int CLIENTS = 3;
     private static final int LONGEST_BURST = 4;
-    private static final int SURGE = 3_000;
+    private static final int SURGE = 2 * Redis.MAX_PENDING;
     /** A command that comes late can leave a key for one expiry. */
     static final Duration RECOVERY = Calls.LONGEST_EXPIRY.plusSeconds(1);
     private static final Duration CALM = RECOVERY.plusSeconds(3);
@@ -37,8 +39,8 @@ final class Round implements AutoCloseable {
     private final Path history;
     private final Recorder recorder;
     private final Servers servers;
-    private final Map<Integer, ClientProcess> clients = new TreeMap<>();
-    private int started;
+    private final Map<Integer, ClientProcess> clients = new ConcurrentHashMap<>();
+    private final AtomicInteger started = new AtomicInteger();
     private int played;
 
     Round(Topology topology, long seed, Path folder) throws IOException {
@@ -77,21 +79,27 @@ final class Round implements AutoCloseable {
 
     /** Their start counts as a fault, because the first calls of a JVM take long. */
     private void startMissing() {
-        for (int i = 0; i < CLIENTS; i++) {
-            int client = i;
-            for (int tries = 0; !clients.containsKey(client) || !clients.get(client).isAlive(); tries++) {
-                if (tries == 5) {
-                    throw new IllegalStateException("A client does not start: see " + folder.resolve("log"));
+        CompletableFuture.allOf(IntStream.range(0, CLIENTS).filter(this::isMissing).mapToObj(client -> {
+            List<String> uris = servers.uris(client);
+            return begin(new Scenario("client starts", false, random -> {
+                for (int tries = 0; isMissing(client); tries++) {
+                    if (tries == 5) {
+                        throw new IllegalStateException("A client does not start: see " + folder.resolve("log"));
+                    }
+                    clients.put(client, start(client == 0, uris));
                 }
-                begin(new Scenario("client starts", false, random -> clients.put(client, start(client)))).join();
-            }
-        }
+            }));
+        }).toArray(CompletableFuture<?>[]::new)).join();
     }
 
-    private ClientProcess start(int client) {
-        List<String> arguments = new ArrayList<>(List.of(topology.name(), history.toString(), "client-" + ++started,
-                folder.resolve("numbers").toString()));
-        arguments.addAll(servers.uris(client));
+    private boolean isMissing(int client) {
+        return !clients.containsKey(client) || !clients.get(client).isAlive();
+    }
+
+    private ClientProcess start(boolean openLoop, List<String> uris) {
+        List<String> arguments = new ArrayList<>(List.of(topology.name(), history.toString(),
+                "client-" + started.incrementAndGet(), folder.resolve("numbers").toString(), String.valueOf(openLoop)));
+        arguments.addAll(uris);
         return new ClientProcess(folder.resolve("log"), arguments.toArray(String[]::new));
     }
 
