@@ -1,5 +1,7 @@
 package io.redislock.reactor;
 
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.DestinationKey;
@@ -8,9 +10,11 @@ import io.redislock.internal.protocol.FencingTokens;
 import io.redislock.internal.protocol.LockScript;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.lettuce.LettuceFencedStore;
+import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.OwnConnections;
 import io.redislock.reactor.internal.store.StoreFailure;
 import java.time.Duration;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
@@ -23,8 +27,10 @@ final class DefaultFencedWrites implements FencedWrites {
     private final LettuceFencedStore store;
     private final @Nullable Scheduler scheduler;
     private final Mono<Void> closing;
+    private final Supplier<Duration> timeout;
 
-    private DefaultFencedWrites(LettuceFencedStore store, @Nullable Scheduler scheduler) {
+    private DefaultFencedWrites(LettuceFencedStore store, @Nullable Scheduler scheduler, Supplier<Duration> timeout) {
+        this.timeout = timeout;
         this.store = store;
         this.scheduler = scheduler;
         this.closing = store.close().cache();
@@ -40,7 +46,24 @@ final class DefaultFencedWrites implements FencedWrites {
 
     private static OwnConnections.Use<FencedWrites> preparing(OwnConnections own) {
         LockScript.values(); // reads the scripts, which may block
-        return connections -> new DefaultFencedWrites(new LettuceFencedStore(connections), own.signalScheduler());
+        return new OwnConnections.Use<>() {
+            private volatile Duration timeout = TIMEOUT;
+
+            /** Writes have no options, so a timeout that was set on the URI is how to give them more time. */
+            @Override
+            public void opened(StatefulRedisConnection<String, String> connection) {
+                Duration configured = connection.getTimeout();
+                if (!configured.equals(RedisURI.DEFAULT_TIMEOUT_DURATION) && configured.compareTo(TIMEOUT) > 0) {
+                    timeout = configured;
+                }
+            }
+
+            @Override
+            public FencedWrites on(Connections connections) {
+                return new DefaultFencedWrites(new LettuceFencedStore(connections), own.signalScheduler(),
+                        () -> timeout);
+            }
+        };
     }
 
     @Override
@@ -48,14 +71,14 @@ final class DefaultFencedWrites implements FencedWrites {
         DestinationKey destination = DestinationKey.of(key);
         WireText.requireEncodableOrEmpty("value", value);
         FencingTokens.require("token", token);
-        return accepted(destination, store.set(destination, value, token, TIMEOUT));
+        return accepted(destination, store.set(destination, value, token, timeout.get()));
     }
 
     @Override
     public Mono<Boolean> delete(String key, long token) {
         DestinationKey destination = DestinationKey.of(key);
         FencingTokens.require("token", token);
-        return accepted(destination, store.delete(destination, token, TIMEOUT));
+        return accepted(destination, store.delete(destination, token, timeout.get()));
     }
 
     @Override

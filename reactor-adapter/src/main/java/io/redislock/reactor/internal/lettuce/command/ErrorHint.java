@@ -19,8 +19,12 @@ public final class ErrorHint {
         if (error.contains("client|tracking")) {
             return ". Grant +client|tracking to have that reported: see ACL SETUSER";
         }
-        // Redis 6.2 says the second for a command inside a script.
-        if (error.startsWith("NOPERM") || error.contains("can't run this command")) {
+        if (error.contains("'asking'")) {
+            return ". Grant +asking, or locks are unavailable while their slot migrates: see ACL SETUSER";
+        }
+        // Inside a script, Redis 6.2 and 7.0 say the second, and later versions the third.
+        if (error.startsWith("NOPERM") || error.contains("The user executing the script")
+                || error.contains("ACL failure in script")) {
             return (error.startsWith("NOPERM") ? "" : " (NOPERM)")
                     + ". Locks need EVALSHA, EVAL, GET, SET, PTTL, PEXPIRE and DEL on their keys; with fencing tokens "
                     + "also TIME and EXISTS, and the keys redislock:minted* and redislock:accepted*; FencedWrites also the "

@@ -92,6 +92,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
     private volatile int sending;
     private boolean asksFirst;
     private boolean followsMove;
+    private volatile @Nullable StatusOutput<String, String> asking;
     private @Nullable Sender outbox;
     private @Nullable StoreCommand<?> second;
     private volatile int writes;
@@ -112,6 +113,12 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
 
     public boolean asksFirst() {
         return asksFirst;
+    }
+
+    /** The error that ASKING was answered with, and what to do about it; or {@code null}. */
+    public @Nullable String askingRefusal() {
+        StatusOutput<String, String> reply = asking;
+        return reply == null || !reply.hasError() ? null : reply.getError() + ErrorHint.forReply(reply.getError());
     }
 
     /** It is sent because another node of a Cluster has answered that the slot has moved. */
@@ -174,7 +181,8 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
 
     private void add(RedisCommand<String, String, ?> part, List<RedisCommand<String, String, ?>> batch) {
         if (asksFirst) {
-            batch.add(new Command<>(CommandType.ASKING, new StatusOutput<>(StringCodec.UTF8)));
+            asking = new StatusOutput<>(StringCodec.UTF8);
+            batch.add(new Command<>(CommandType.ASKING, asking));
         }
         TraceContext trace = listener.trace();
         batch.add(trace == null ? part : new TracedCommand<>(part, trace));

@@ -8,6 +8,7 @@ import io.lettuce.core.protocol.CommandArgs;
 import io.lettuce.core.protocol.CommandType;
 import io.redislock.internal.protocol.LockScript;
 import java.nio.ByteBuffer;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
@@ -41,7 +42,8 @@ public abstract class StoreRequest<R> {
 
     /** A script that also uses companions of the key. */
     public static StoreRequest<Long> script(LockScript script, String key, List<String> companions, String[] values) {
-        return new Script(script, key, companions, values);
+        Script request = new Script(script, key, companions, values);
+        return script == LockScript.PROLONG_FENCED ? new FencedRenewal(request) : request;
     }
 
     /** Takes the key for the token as the acquire script does, for a fraction of the server's time. */
@@ -53,20 +55,9 @@ public abstract class StoreRequest<R> {
         return new Plain<>(CommandType.GET, key, ValueIfPresent::new, () -> args().addKey(key));
     }
 
-    /** Asks the server to report changes of the keys that this connection reads, see {@link Tracking}. */
-    public static StoreRequest<String> tracking() {
-        return new Plain<>(CommandType.CLIENT, NO_KEY, () -> new StatusOutput<>(StringCodec.UTF8),
-                () -> args().add("TRACKING").add("ON").add("NOLOOP"));
-    }
-
     /** Asks for an answer only. */
     public static StoreRequest<String> ping() {
-        return ping(NO_KEY);
-    }
-
-    /** Asks the server that has this key for an answer only. */
-    public static StoreRequest<String> ping(String key) {
-        return new Plain<>(CommandType.PING, key, () -> new StatusOutput<>(StringCodec.UTF8), StoreRequest::args);
+        return new Plain<>(CommandType.PING, NO_KEY, () -> new StatusOutput<>(StringCodec.UTF8), StoreRequest::args);
     }
 
     /** A plain command, or EVALSHA. */
@@ -144,6 +135,36 @@ public abstract class StoreRequest<R> {
             return new StoreCommand<>(type, new IntegerOutput<>(StringCodec.UTF8),
                     args().add(text).add(1 + companions.size()).addKey(key()).addKeys(companions).addValues(values),
                     listener);
+        }
+    }
+
+    /**
+     * Renews the lock alone while a slot migration separates it from its token key. The next renewal catches up on the
+     * retention of the token.
+     */
+    private static final class FencedRenewal extends StoreRequest<Long> {
+
+        private volatile Script script;
+
+        FencedRenewal(Script withTokenKey) {
+            super(withTokenKey.key());
+            this.script = withTokenKey;
+        }
+
+        @Override
+        public StoreCommand<Long> command(StoreCommand.Listener<Long> listener) {
+            return script.command(listener);
+        }
+
+        @Override
+        public @Nullable StoreCommand<Long> reworded(StoreCommand<Long> refused, String error,
+                StoreCommand.Listener<Long> listener) {
+            if (error.startsWith("TRYAGAIN")) {
+                // Left to be routed anew: the importing node would call a lock absent that has not migrated yet.
+                script = new Script(LockScript.PROLONG, key(), NONE, Arrays.copyOf(script.values, 2));
+                return null;
+            }
+            return script.reworded(refused, error, listener);
         }
     }
 

@@ -20,8 +20,8 @@ final class ConnectionSearch {
     private static final Duration SHORTEST_PAUSE = Duration.ofMillis(250);
     /** Random, so that the processes that a failover has cut off do not come back together. */
     private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
-    /** A try at a server that accepts connections and does not answer takes longer than a pause. */
-    private static final int TRIES_AT_ONCE = 4;
+    /** A try at a silent server takes longer than a pause, and one of them far longer, see {@link ConnectTimeout}. */
+    private static final int TRIES_AT_ONCE = 5;
 
     private static final Logger LOG = Loggers.getLogger(ConnectionSearch.class);
 

@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
 import io.lettuce.core.RedisException;
+import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.store.StoreFailure;
@@ -16,8 +17,6 @@ import reactor.util.retry.Retry;
  * answer when a command that was sent after it has one, was dropped.
  */
 final class DroppedCommands {
-
-    private static final Duration TIMEOUT = Duration.ofSeconds(2);
 
     private final PrimaryConnection primary;
     private final Set<StoreCommand<?>> unanswered = ConcurrentHashMap.newKeySet();
@@ -37,7 +36,9 @@ final class DroppedCommands {
         List<StoreCommand<?>> before = List.copyOf(unanswered);
         if (!before.isEmpty()) {
             Outbox connection = primary.outbox(); // the next one asks for itself
-            new StoreCall<>(primary, StoreRequest.ping(), reply -> reply, TIMEOUT)
+            StatefulRedisConnection<String, String> open = connection.connection();
+            Duration timeout = ConnectTimeout.atLeastShortest(open == null ? Duration.ZERO : open.getTimeout());
+            new StoreCall<>(primary, StoreRequest.ping(), reply -> reply, timeout)
                     .retryWhen(Retry.indefinitely().filter(failure -> primary.outbox() == connection
                             && failure instanceof StoreFailure store && store.isTimeout()))
                     .subscribe(answer -> end(before), failure -> end(before)); // a refusal is an answer as well

@@ -111,7 +111,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
 
     /** Lets the server report changes of keys, of which it has these. To be called once. */
     public void track(KeyWatcher watcher, Predicate<String> keys) {
-        Tracking made = new Tracking(this, watcher, keys);
+        Tracking made = new Tracking(watcher, keys);
         tracking = made;
         StatefulRedisConnection<String, String> present = outbox.connection();
         if (present != null) {

@@ -185,7 +185,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             if (reworded != null) {
                 return sendsAgain(reworded.like(replied), resent, PrimaryConnection.of(replied)::send);
             }
-            lastError = error;
+            lastError = Objects.requireNonNullElse(replied.askingRefusal(), error);
             if (error.startsWith("BUSY ")) { // another client's script is running
                 return sendsAgain(copy(replied), resent, again -> Schedulers.parallel().schedule(
                         () -> serverOf(replied).send(again), BUSY_PAUSE.toMillis(), TimeUnit.MILLISECONDS));

@@ -1,13 +1,13 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
-import io.lettuce.core.RedisCommandExecutionException;
 import io.lettuce.core.StatefulRedisConnectionImpl;
+import io.lettuce.core.TrackingArgs;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.api.push.PushListener;
 import io.lettuce.core.api.push.PushMessage;
 import io.lettuce.core.codec.StringCodec;
 import io.lettuce.core.protocol.ProtocolVersion;
-import io.redislock.reactor.internal.lettuce.command.StoreRequest;
+import io.redislock.reactor.internal.lettuce.command.ErrorHint;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import java.time.Duration;
 import java.util.List;
@@ -33,13 +33,11 @@ import reactor.util.Loggers;
  */
 final class Tracking implements PushListener {
 
-    private static final Duration TIMEOUT = Duration.ofSeconds(2);
     private static final Duration AGAIN_AFTER = Duration.ofSeconds(1);
     private static final String INVALIDATE = "invalidate";
 
     private static final Logger LOG = Loggers.getLogger(Tracking.class);
 
-    private final PrimaryConnection primary;
     private final KeyWatcher watcher;
     private final Predicate<String> keys;
     private volatile boolean watching;
@@ -48,8 +46,7 @@ final class Tracking implements PushListener {
     private volatile int connections;
 
     /** @param keys that the server of this connection has */
-    Tracking(PrimaryConnection primary, KeyWatcher watcher, Predicate<String> keys) {
-        this.primary = primary;
+    Tracking(KeyWatcher watcher, Predicate<String> keys) {
         this.watcher = watcher;
         this.keys = keys;
     }
@@ -93,22 +90,20 @@ final class Tracking implements PushListener {
             poll("it speaks RESP2 only"); // it would accept the command and then push nothing
             return;
         }
-        new StoreCall<>(primary, StoreRequest.tracking(), reply -> reply, TIMEOUT).subscribe(answer -> {
-            watching = true;
-            watcher.mayHaveChanged(keys);
+        Endpoint.commands(connection).clientTracking(TrackingArgs.Builder.enabled().noloop()).subscribe(ok -> {
+            if (forConnection == connections) {
+                watching = true;
+                watcher.mayHaveChanged(keys);
+            }
         }, failure -> {
-            if (failure.getCause() instanceof RedisCommandExecutionException error && !isBusy(error)) {
-                poll(failure.getMessage());
+            if (WriteProbe.isInconclusive(failure)) {
+                poll("Redis answered with an error: " + failure.getMessage()
+                        + ErrorHint.forReply(failure.getMessage()));
             } else if (connection.isOpen()) {
                 Schedulers.parallel().schedule(() -> switchOn(connection, forConnection), AGAIN_AFTER.toMillis(),
                         TimeUnit.MILLISECONDS);
             }
         });
-    }
-
-    /** Another client's script has run for longer than the server's limit for that. */
-    private static boolean isBusy(RedisCommandExecutionException error) {
-        return error.getMessage().startsWith("BUSY");
     }
 
     /** Whether client and server have agreed on RESP3, which clients try by default. */

@@ -1,0 +1,125 @@
+package io.redislock.reactor.internal.lettuce.cluster;
+
+import io.lettuce.core.ClientOptions;
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.cluster.ClusterClientOptions;
+import io.lettuce.core.cluster.RedisClusterClient;
+import io.lettuce.core.cluster.models.partitions.RedisClusterNode;
+import io.redislock.reactor.internal.lettuce.command.Redirection;
+import io.redislock.reactor.internal.lettuce.connection.Endpoint;
+import io.redislock.reactor.internal.lettuce.connection.HiddenField;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Schedulers;
+import reactor.util.Logger;
+import reactor.util.Loggers;
+
+/**
+ * Connects to the nodes of a Cluster and reads their views of the topology. Lettuce's own refresh is not used: it
+ * waits for every node, and so for the whole timeout of the URI when one is frozen.
+ */
+final class ClusterNodes {
+
+    /** How many nodes a refresh picks, so that its cost does not grow with the Cluster. */
+    private static final int SAMPLE = 3;
+
+    private static final Logger LOG = Loggers.getLogger(ClusterNodes.class);
+
+    private final RedisClusterClient cluster;
+    private final RedisClient client;
+    private final List<RedisURI> seeds = new ArrayList<>();
+    private final Predicate<RedisClusterNode> filter;
+    private final Map<String, Endpoint> endpoints = new ConcurrentHashMap<>();
+    private volatile List<RedisClusterNode> lastSeen = List.of();
+
+    /** The client must have loaded its partitions. */
+    ClusterNodes(RedisClusterClient cluster) {
+        this.cluster = cluster;
+        Object uris = HiddenField.CLUSTER_URIS.of(cluster, "the credentials of the client");
+        ((Iterable<?>) Objects.requireNonNull(uris)).forEach(uri -> seeds.add((RedisURI) uri));
+        this.filter = cluster.getOptions() instanceof ClusterClientOptions options
+                ? options.getNodeFilter() : node -> true;
+        // A standalone client, because the connections of a Cluster client follow redirects by themselves.
+        this.client = RedisClient.create(cluster.getResources());
+        client.setOptions(cluster.getOptions());
+    }
+
+    ClientOptions options() {
+        return client.getOptions();
+    }
+
+    /** As in Lettuce, all nodes get the credentials and TLS settings of the first URI. */
+    Endpoint at(String address) {
+        return endpoints.computeIfAbsent(address, key -> new Endpoint(client, Redirection.uri(key, seeds.get(0))));
+    }
+
+    /**
+     * Emits views as they arrive, and leaves out nodes that fail.
+     *
+     * @param open the working connections by address, of which a sample is asked
+     * @param suspects asked too, if they are among those
+     * @param widely whether to ask a sample of all other nodes as well, on temporary connections
+     */
+    Flux<NodeView> views(Map<String, StatefulRedisConnection<String, String>> open, Set<String> suspects,
+            boolean widely) {
+        Set<String> sources = new HashSet<>(suspects);
+        sources.retainAll(open.keySet());
+        sources.addAll(sample(open.keySet().stream()));
+        if (widely) {
+            sources.addAll(sample(Stream.concat(seeds.stream(), known().map(RedisClusterNode::getUri))
+                    .map(Redirection::address)
+                    .filter(address -> !open.containsKey(address))));
+        }
+        return Flux.fromIterable(sources).flatMap(source -> viewOf(source, open.get(source)));
+    }
+
+    private Mono<NodeView> viewOf(String source, @Nullable StatefulRedisConnection<String, String> open) {
+        return Mono.defer(() -> open == null
+                        ? at(source).query(redis -> redis.clusterNodes()) : Endpoint.commands(open).clusterNodes())
+                .publishOn(Schedulers.parallel())
+                .map(reply -> accept(NodeView.parse(source, reply, filter)))
+                .doOnError(failure -> LOG.debug("No topology from {}: {}", source, failure.getMessage()))
+                .onErrorComplete();
+    }
+
+    /** An old address may belong to another Cluster by now, whose view must not attract any slots. */
+    private NodeView accept(NodeView view) {
+        Set<String> ids = known().map(RedisClusterNode::getNodeId).collect(Collectors.toSet());
+        if (seeds.stream().map(Redirection::address).noneMatch(view.source()::equals)
+                && view.nodes().stream().map(RedisClusterNode::getNodeId).noneMatch(ids::contains)) {
+            return new NodeView(view.source(), List.of());
+        }
+        if (!view.nodes().stream().allMatch(RedisClusterNode::hasNoSlots)) { // else it was removed from the Cluster
+            lastSeen = view.nodes();
+        }
+        return view;
+    }
+
+    private Stream<RedisClusterNode> known() {
+        return Stream.concat(lastSeen.stream(), List.copyOf(cluster.getPartitions()).stream());
+    }
+
+    private static List<String> sample(Stream<String> addresses) {
+        List<String> all = new ArrayList<>(addresses.distinct().toList());
+        Collections.shuffle(all);
+        return all.subList(0, Math.min(SAMPLE, all.size()));
+    }
+
+    Mono<Void> close() {
+        return Mono.fromFuture(client::shutdownAsync);
+    }
+}

@@ -1,0 +1,41 @@
+package io.redislock.reactor.internal.lettuce.cluster;
+
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.cluster.models.partitions.ClusterPartitionParser;
+import io.lettuce.core.cluster.models.partitions.RedisClusterNode;
+import io.redislock.reactor.internal.lettuce.command.Redirection;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.List;
+import java.util.function.Predicate;
+
+/**
+ * One node's reply to CLUSTER NODES.
+ *
+ * @param source the address at which it was asked
+ * @param nodes each with a URI
+ */
+record NodeView(String source, List<RedisClusterNode> nodes) {
+
+    static NodeView parse(String source, String reply, Predicate<RedisClusterNode> filter) {
+        List<RedisClusterNode> nodes = new ArrayList<>();
+        for (RedisClusterNode node : ClusterPartitionParser.parse(reply)) {
+            // A node that has never met another does not know its own host.
+            if (node.getUri() == null && node.is(RedisClusterNode.NodeFlag.MYSELF)) {
+                node.setUri(Redirection.uri(source, RedisURI.create("unknown", RedisURI.DEFAULT_REDIS_PORT)));
+            }
+            if (node.getUri() != null && !node.is(RedisClusterNode.NodeFlag.NOADDR) && filter.test(node)) {
+                nodes.add(node);
+            }
+        }
+        return new NodeView(source, nodes);
+    }
+
+    /** The slots that the source itself claims. */
+    BitSet ownSlots() {
+        BitSet slots = new BitSet();
+        nodes.stream().filter(node -> node.is(RedisClusterNode.NodeFlag.MYSELF))
+                .forEach(node -> node.forEachSlot(slots::set));
+        return slots;
+    }
+}

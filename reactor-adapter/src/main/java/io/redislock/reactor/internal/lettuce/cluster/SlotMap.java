@@ -1,0 +1,119 @@
+package io.redislock.reactor.internal.lettuce.cluster;
+
+import io.lettuce.core.cluster.SlotHash;
+import io.lettuce.core.cluster.models.partitions.RedisClusterNode;
+import io.redislock.reactor.internal.lettuce.command.Redirection;
+import java.util.BitSet;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicReferenceArray;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import org.jspecify.annotations.Nullable;
+
+/** The address of each slot's master, learned from redirects and from the topology. Reading takes no lock. */
+final class SlotMap {
+
+    private final AtomicReferenceArray<String> masters = new AtomicReferenceArray<>(SlotHash.SLOT_COUNT);
+    /** In logical time, so that a slow refresh cannot undo what was learned after it began. */
+    private final long[] changedAt = new long[SlotHash.SLOT_COUNT];
+    private long time;
+    private BitSet moved = new BitSet();
+
+    /** A slot without a master goes to any node, which will refuse or redirect. */
+    SlotMap(List<RedisClusterNode> nodes) {
+        String any = Redirection.address(nodes.get(0).getUri());
+        IntStream.range(0, SlotHash.SLOT_COUNT).forEach(slot -> masters.set(slot, any));
+        for (RedisClusterNode node : nodes) {
+            String address = Redirection.address(node.getUri());
+            node.forEachSlot(slot -> masters.set(slot, address));
+        }
+    }
+
+    String masterOf(int slot) {
+        return masters.get(slot);
+    }
+
+    Set<String> masters() {
+        return IntStream.range(0, SlotHash.SLOT_COUNT).mapToObj(masters::get).collect(Collectors.toSet());
+    }
+
+    /** Follows a MOVED, unless the slot has left the node that sent it already. */
+    synchronized void redirected(int slot, String from, String to) {
+        if (masterOf(slot).equals(from) && !to.equals(from)) {
+            assign(slot, to, ++time);
+        }
+    }
+
+    /** The slots that have moved since the last call. */
+    synchronized BitSet takeMoved() {
+        BitSet taken = moved;
+        moved = new BitSet();
+        return taken;
+    }
+
+    synchronized Refresh beginRefresh() {
+        return new Refresh(++time);
+    }
+
+    private void assign(int slot, String master, long at) {
+        masters.set(slot, master);
+        changedAt[slot] = at;
+        moved.set(slot);
+    }
+
+    private record Claim(String master, long epoch) {
+    }
+
+    /**
+     * Merges the views of several nodes as they arrive. As in Redis, the claim with the highest configuration epoch
+     * wins. Any view may be stale, so a master that is serving loses a slot only if it agrees.
+     */
+    final class Refresh {
+
+        private final long began;
+        private final @Nullable Claim[] claims = new Claim[SlotHash.SLOT_COUNT];
+        private final Map<String, BitSet> ownSlots = new HashMap<>();
+
+        private Refresh(long began) {
+            this.began = began;
+        }
+
+        /** Returns the masters that have lost slots. */
+        Set<String> apply(NodeView view, Set<String> serving) {
+            synchronized (SlotMap.this) {
+                ownSlots.put(view.source(), view.ownSlots());
+                view.nodes().forEach(this::addClaims);
+                Set<String> losers = new HashSet<>();
+                for (int slot = 0; slot < claims.length; slot++) {
+                    Claim claim = claims[slot];
+                    String current = masterOf(slot);
+                    if (claim != null && !claim.master().equals(current) && changedAt[slot] <= began
+                            && (changedAt[slot] == began || !serving.contains(current) || disowns(current, slot))) {
+                        assign(slot, claim.master(), began);
+                        losers.add(current);
+                    }
+                }
+                return losers;
+            }
+        }
+
+        private void addClaims(RedisClusterNode node) {
+            Claim claim = new Claim(Redirection.address(node.getUri()), node.getConfigEpoch());
+            node.forEachSlot(slot -> {
+                Claim best = claims[slot];
+                if (best == null || claim.epoch() > best.epoch()) {
+                    claims[slot] = claim;
+                }
+            });
+        }
+
+        private boolean disowns(String master, int slot) {
+            BitSet own = ownSlots.get(master);
+            return own != null && !own.get(slot);
+        }
+    }
+}

@@ -1,0 +1,81 @@
+package io.redislock.reactor.internal.lettuce.cluster;
+
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
+
+/**
+ * Updates the slot map in the background, once for a burst of requests. Each view takes effect as it arrives and
+ * refreshes may overlap, so a frozen node delays nothing.
+ */
+final class TopologyRefresh {
+
+    private final SlotMap slots;
+    private final ClusterNodes nodes;
+    private final Map<String, PrimaryConnection> connections;
+    private final Runnable onMove;
+    private final Throttle throttle = new Throttle(this::run);
+    private final Set<String> suspects = ConcurrentHashMap.newKeySet();
+    private final AtomicBoolean wide = new AtomicBoolean();
+    private volatile boolean stopped;
+
+    TopologyRefresh(SlotMap slots, ClusterNodes nodes, Map<String, PrimaryConnection> connections, Runnable onMove) {
+        this.slots = slots;
+        this.nodes = nodes;
+        this.connections = connections;
+        this.onMove = onMove;
+    }
+
+    /** Requests a refresh that also asks this master, which seems to have lost slots. */
+    void suspect(String master, boolean widely) {
+        suspects.add(master);
+        request(widely);
+    }
+
+    /** Requests a refresh. A wide one also asks nodes to which there is no connection. */
+    void request(boolean widely) {
+        if (widely) {
+            wide.set(true);
+        }
+        throttle.request();
+    }
+
+    void stop() {
+        stopped = true;
+    }
+
+    private void run() {
+        if (stopped) {
+            return;
+        }
+        Set<String> asked = Set.copyOf(suspects);
+        suspects.removeAll(asked);
+        SlotMap.Refresh refresh = slots.beginRefresh();
+        nodes.views(serving(), asked, wide.getAndSet(false))
+                .filter(view -> !stopped)
+                .subscribe(view -> refresh.apply(view, serving().keySet()).forEach(this::lostSlots));
+    }
+
+    private void lostSlots(String master) {
+        PrimaryConnection connection = connections.get(master);
+        if (connection != null && !connection.isConnected()) {
+            connection.disconnect(); // it will not redirect the commands that wait for it, so they are routed anew
+        }
+        onMove.run();
+    }
+
+    private Map<String, StatefulRedisConnection<String, String>> serving() {
+        Map<String, StatefulRedisConnection<String, String>> serving = new HashMap<>();
+        connections.forEach((address, master) -> {
+            StatefulRedisConnection<String, String> open = master.outbox().connection();
+            if (open != null && master.isConnected()) {
+                serving.put(address, open);
+            }
+        });
+        return serving;
+    }
+}

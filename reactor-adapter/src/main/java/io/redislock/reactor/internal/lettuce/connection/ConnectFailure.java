@@ -1,0 +1,49 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import io.lettuce.core.RedisCommandExecutionException;
+import io.lettuce.core.RedisCommandTimeoutException;
+import io.lettuce.core.RedisConnectionException;
+import java.util.List;
+import java.util.concurrent.TimeoutException;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/** Finds the reason behind Lettuce's "Unable to connect", which may be a cause or a suppressed exception. */
+public final class ConnectFailure {
+
+    /** Causes and suppressed exceptions may form a cycle. */
+    private static final int MAX_DEPTH = 8;
+
+    private ConnectFailure() {
+    }
+
+    /** One exception whose message has the root causes of all these. */
+    static RedisConnectionException of(List<Throwable> failures) {
+        RedisConnectionException all = new RedisConnectionException(
+                failures.stream().map(ConnectFailure::describe).distinct().collect(Collectors.joining("; ")));
+        failures.forEach(all::addSuppressed);
+        return all;
+    }
+
+    /** The message of a failure, followed by the server's error reply or else the root cause. */
+    public static String describe(Throwable failure) {
+        Throwable root = failure;
+        while (root.getCause() != null) {
+            root = root.getCause();
+        }
+        Throwable reason = related(failure, MAX_DEPTH)
+                .filter(RedisCommandExecutionException.class::isInstance).findFirst().orElse(root);
+        return failure.getMessage() + (reason == failure ? "" : ": " + reason.getMessage());
+    }
+
+    static boolean isTimeout(Throwable failure) {
+        return related(failure, MAX_DEPTH)
+                .anyMatch(each -> each instanceof RedisCommandTimeoutException || each instanceof TimeoutException);
+    }
+
+    private static Stream<Throwable> related(Throwable failure, int depth) {
+        Stream<Throwable> direct = depth == 0 ? Stream.empty()
+                : Stream.concat(Stream.ofNullable(failure.getCause()), Stream.of(failure.getSuppressed()));
+        return Stream.concat(Stream.of(failure), direct.flatMap(each -> related(each, depth - 1)));
+    }
+}

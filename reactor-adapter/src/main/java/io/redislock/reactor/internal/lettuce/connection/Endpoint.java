@@ -1,0 +1,117 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisCommandExecutionException;
+import io.lettuce.core.RedisCommandTimeoutException;
+import io.lettuce.core.RedisConnectionException;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.api.reactive.RedisReactiveCommands;
+import io.lettuce.core.codec.StringCodec;
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.lettuce.command.Redirection;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletionStage;
+import java.util.function.Function;
+import java.util.function.Supplier;
+import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Schedulers;
+
+/**
+ * Opens connections to one URI. A connection that arrives after a cancel is closed, so an operator that can drop a
+ * value must not follow.
+ */
+public final class Endpoint {
+
+    private final RedisClient client;
+    private final RedisURI uri;
+    private final ConnectTimeout timeout;
+    private final SentinelRanking sentinels;
+
+    public Endpoint(RedisClient client, RedisURI uri) {
+        this.client = client;
+        this.uri = uri;
+        this.timeout = new ConnectTimeout(uri.getTimeout());
+        this.sentinels = new SentinelRanking(client, uri);
+    }
+
+    /** Lettuce's reactive API, for commands whose writes need not be counted. */
+    @SuppressWarnings("deprecation") // the successor of reactive() needs Lettuce 7.8
+    public static RedisReactiveCommands<String, String> commands(StatefulRedisConnection<String, String> connection) {
+        return connection.reactive();
+    }
+
+    /** Connects within the timeout of the URI, whatever the role of the server. */
+    Mono<StatefulRedisConnection<String, String>> connect() {
+        return closedOnCancel(() -> open(uri.getTimeout()));
+    }
+
+    /** One of repeated attempts to connect, see {@link ConnectTimeout}. Fails unless the server accepts writes. */
+    public Mono<StatefulRedisConnection<String, String>> tryPrimary(String unusedKey) {
+        return closedOnCancel(() -> timeout.limit(limit -> probed(unusedKey, limit)));
+    }
+
+    /** The same for an attempt that is not repeated, and so gets the timeout of the URI. */
+    Mono<StatefulRedisConnection<String, String>> awaitPrimary(String unusedKey) {
+        return closedOnCancel(() -> probed(unusedKey, timeout.longest()));
+    }
+
+    /** Runs a command on a temporary connection. */
+    public <T> Mono<T> query(Function<RedisReactiveCommands<String, String>, Mono<T>> command) {
+        return timeout.limit(limit -> Mono.usingWhen(closedOnCancel(() -> open(limit)),
+                connection -> within(limit, command.apply(commands(connection))),
+                connection -> Mono.fromFuture(connection.closeAsync())));
+    }
+
+    private Mono<StatefulRedisConnection<String, String>> probed(String unusedKey, Duration limit) {
+        return open(limit).timed().flatMap(opened -> within(limit, WriteProbe.run(commands(opened.get()), unusedKey))
+                .onErrorMap(RedisCommandExecutionException.class,
+                        refusal -> new RedisConnectionException(name() + " refuses writes", refusal))
+                .doOnError(failure -> opened.get().closeAsync())
+                .thenReturn(opened.get())
+                .timed()
+                .map(probed -> {
+                    timeout.measured(opened.elapsed(), probed.elapsed());
+                    probed.get().setTimeout(uri.getTimeout());
+                    return probed.get();
+                }));
+    }
+
+    private Mono<StatefulRedisConnection<String, String>> open(Duration limit) {
+        return sentinels.ranked(limit)
+                .flatMap(ranked -> offloaded(() -> client.connectAsync(StringCodec.UTF8, copy(uri, ranked, limit))));
+    }
+
+    private <T> Mono<T> within(Duration limit, Mono<T> reply) {
+        return reply.timeout(limit, Mono.error(() ->
+                new RedisCommandTimeoutException(name() + " did not answer within " + limit.toMillis() + " ms")));
+    }
+
+    /** Not {@code RedisURI.toString()}, which blocks until it has the credentials. */
+    private String name() {
+        if (uri.getSentinelMasterId() != null) {
+            return "The primary of " + WireText.shown(uri.getSentinelMasterId());
+        }
+        return uri.getSocket() != null ? uri.getSocket() : Redirection.address(uri);
+    }
+
+    /** Even Lettuce's asynchronous connects may block, to resolve a name or credentials. */
+    static <T> Mono<T> offloaded(Supplier<CompletionStage<T>> connecting) {
+        return Mono.fromCompletionStage(connecting).subscribeOn(Schedulers.boundedElastic());
+    }
+
+    static RedisURI copy(RedisURI uri, List<RedisURI> sentinels, Duration limit) {
+        RedisURI.Builder copy = RedisURI.builder(uri).withTimeout(limit);
+        if (uri.getSentinelMasterId() != null) {
+            copy.withSentinelMasterId(uri.getSentinelMasterId());
+        }
+        sentinels.forEach(sentinel -> copy.withSentinel(RedisURI.builder(sentinel).withTimeout(limit).build()));
+        return copy.build();
+    }
+
+    static Mono<StatefulRedisConnection<String, String>> closedOnCancel(
+            Supplier<Mono<StatefulRedisConnection<String, String>>> opening) {
+        return OwnConnections.closed(StatefulRedisConnection::closeAsync, null, opening);
+    }
+}

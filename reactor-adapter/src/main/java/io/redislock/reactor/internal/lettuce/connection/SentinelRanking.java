@@ -1,0 +1,68 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.codec.StringCodec;
+import io.redislock.reactor.internal.operator.Stragglers;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
+import reactor.core.publisher.Mono;
+
+/**
+ * Orders the Sentinels of a URI by how recent their configuration is. Lettuce believes the first one that answers,
+ * even if it has missed a failover. Each failover raises the configuration epoch, so the highest epoch is right.
+ */
+final class SentinelRanking {
+
+    /** A Sentinel that is this much slower than the fastest counts from the next attempt on. */
+    private static final Duration GRACE = Duration.ofMillis(250);
+    private static final long UNKNOWN = -1;
+
+    private final RedisClient client;
+    private final RedisURI uri;
+    private final Map<RedisURI, Long> epochs = new ConcurrentHashMap<>();
+    private final AtomicInteger attempts = new AtomicInteger();
+
+    SentinelRanking(RedisClient client, RedisURI uri) {
+        this.client = client;
+        this.uri = uri;
+    }
+
+    /** Emits all Sentinels, the best first. Never fails. */
+    Mono<List<RedisURI>> ranked(Duration limit) {
+        List<RedisURI> sentinels = uri.getSentinels();
+        return sentinels.size() < 2 ? Mono.just(sentinels)
+                : Stragglers.collect(sentinels.stream().map(each -> ask(each, limit)).toList(), GRACE).map(this::rank);
+    }
+
+    private List<RedisURI> rank(List<RedisURI> answered) {
+        Map<RedisURI, Long> known = new HashMap<>(epochs);
+        List<RedisURI> ranked = new ArrayList<>(uri.getSentinels());
+        // Equals take turns, in case their ACL hides the epoch.
+        Collections.rotate(ranked, -attempts.getAndIncrement());
+        ranked.sort(Comparator.<RedisURI>comparingLong(sentinel -> known.getOrDefault(sentinel, UNKNOWN))
+                .thenComparing(answered::contains)
+                .reversed());
+        return ranked;
+    }
+
+    @SuppressWarnings("deprecation") // the successor of reactive() needs Lettuce 7.8
+    private Mono<RedisURI> ask(RedisURI sentinel, Duration limit) {
+        return Mono.usingWhen(
+                        Endpoint.offloaded(() -> client.connectSentinelAsync(StringCodec.UTF8,
+                                Endpoint.copy(uri, List.of(sentinel), limit))),
+                        connection -> connection.reactive().master(uri.getSentinelMasterId()).timeout(limit),
+                        connection -> Mono.fromFuture(connection.closeAsync()))
+                .doOnNext(master -> epochs.put(sentinel, Long.valueOf(master.getOrDefault("config-epoch", "0"))))
+                .doOnError(failure -> epochs.remove(sentinel))
+                .onErrorComplete(failure -> String.valueOf(failure.getMessage()).startsWith("NOPERM"))
+                .thenReturn(sentinel);
+    }
+}

@@ -1,0 +1,51 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import io.lettuce.core.RedisCommandExecutionException;
+import io.lettuce.core.ScriptOutputType;
+import io.lettuce.core.api.reactive.RedisReactiveCommands;
+import io.lettuce.core.codec.StringCodec;
+import io.lettuce.core.output.ArrayOutput;
+import io.lettuce.core.protocol.CommandType;
+import io.redislock.reactor.internal.lettuce.command.Refusal;
+import java.util.List;
+import reactor.core.publisher.Mono;
+
+/**
+ * Finds out whether a server accepts writes, which its role alone does not tell. An error such as NOPERM or MOVED says
+ * nothing about that, so the next check decides:
+ * <ol>
+ * <li>DEL of a key that is never set.
+ * <li>A script without keys that declares that it may write. Since Redis 7 it is refused wherever a write would be.
+ *     Redis 6.2 cannot compile it, but does hold it back while writes are paused.
+ * <li>The role in the reply to HELLO, which needs no permission.
+ * </ol>
+ */
+final class WriteProbe {
+
+    private static final String MAY_WRITE = "#!lua flags=allow-oom\nreturn 1";
+
+    private WriteProbe() {
+    }
+
+    /** Completes if writes are accepted, fails with the server's refusal, and waits while the server is paused. */
+    static Mono<Void> run(RedisReactiveCommands<String, String> redis, String unusedKey) {
+        return Mono.defer(() -> redis.del(unusedKey).then())
+                .onErrorResume(WriteProbe::isInconclusive,
+                        error -> redis.eval(MAY_WRITE, ScriptOutputType.INTEGER).then())
+                .onErrorResume(WriteProbe::isInconclusive, error -> requireNoReplica(redis))
+                .onErrorComplete(WriteProbe::isInconclusive);
+    }
+
+    private static Mono<Void> requireNoReplica(RedisReactiveCommands<String, String> redis) {
+        return redis.<Object>dispatch(CommandType.HELLO, new ArrayOutput<>(StringCodec.UTF8))
+                .filter(reply -> reply instanceof List<?> fields && fields.contains("replica"))
+                .flatMap(reply -> Mono.error(new RedisCommandExecutionException("READONLY The server is a replica")))
+                .then();
+    }
+
+    /** Whether this is an error reply that a healthy primary could give too. */
+    static boolean isInconclusive(Throwable failure) {
+        String error = String.valueOf(failure.getMessage());
+        return failure instanceof RedisCommandExecutionException && !Refusal.isOne(error) && !error.startsWith("BUSY ");
+    }
+}

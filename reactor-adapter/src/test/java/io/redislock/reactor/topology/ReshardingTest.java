@@ -1,0 +1,109 @@
+package io.redislock.reactor.topology;
+
+import io.lettuce.core.RedisURI;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.LocksFixture;
+import io.redislock.reactor.support.LoggedLines;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.RedisCluster;
+import io.redislock.testsupport.SlotRange;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+import static io.redislock.reactor.topology.Deployment.as;
+import static io.redislock.reactor.topology.Deployment.assertLockWorks;
+import static io.redislock.reactor.topology.Deployment.assertStillHeld;
+import static io.redislock.reactor.topology.Deployment.keysIn;
+import static io.redislock.reactor.topology.Deployment.otherMaster;
+import static org.assertj.core.api.Assertions.assertThat;
+
+/** Slots move between masters while locks are in use. */
+class ReshardingTest {
+
+    @AutoClose
+    private static final RedisCluster CLUSTER = RedisCluster.start(2, 0, "user noasking on >secret ~* +@all -asking");
+
+    @RegisterExtension
+    final Deployment deployment = new Deployment();
+
+    @Test
+    void locksLeaveARemovedMasterThatKeepsRunning() {
+        SlotRange slots = new SlotRange(0, 49);
+        List<String> keys = keysIn(slots, 20);
+        EmbeddedRedis leaving = CLUSTER.addShard(0);
+        CLUSTER.moveSlots(slots, leaving);
+        ReactiveRedisLocks idle = deployment.clusterLocks(RedisURI.create(leaving.uri()));
+        RedisLock held = deployment.locks(CLUSTER).acquire(keys.get(0)).block(Await.PATIENCE);
+
+        CLUSTER.removeShard(leaving, CLUSTER.nodes().get(0));
+
+        keys.stream().skip(1).forEach(key -> assertLockWorks(idle, key));
+        assertStillHeld(held);
+    }
+
+    @Test
+    void movingTheHighestSlotsOfAMasterLeavesItsOthersInPlace() {
+        ReactiveRedisLocks locks = deployment.locks(CLUSTER);
+        EmbeddedRedis target = CLUSTER.nodes().get(1);
+        CLUSTER.moveSlots(new SlotRange(8190, 8191), target);
+        assertLockWorks(locks, keysIn(new SlotRange(8190, 8190), 1).get(0));
+        long redirects = deployment.errors(target, "MOVED");
+
+        target.pause();
+        try {
+            keysIn(new SlotRange(1000, 2000), 200).forEach(key -> assertLockWorks(locks, key));
+        } finally {
+            target.resume();
+        }
+
+        assertThat(deployment.errors(target, "MOVED")).isEqualTo(redirects);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"{a}, {a}", "{b}, redislock:minted:{b}"})
+    void fencedLockIsRenewedWhileItsTwoKeysAreOnDifferentMasters(String key, String migratesFirst) {
+        RedisLock held = deployment.locks(CLUSTER).acquire(key, LocksFixture.PATIENT.fenced()).block(Await.PATIENCE);
+        EmbeddedRedis source = CLUSTER.masterOf(key);
+        EmbeddedRedis target = otherMaster(CLUSTER, key);
+        CLUSTER.beginMove(key, target);
+        assertThat(deployment.at(source).migrate(target.host(), target.port(), migratesFirst, 0, 5000)).isEqualTo("OK");
+
+        assertThat(held.extend(Duration.ofHours(1)).block(Await.PATIENCE)).isTrue();
+
+        CLUSTER.moveKeys(key, target);
+        CLUSTER.endMove(key, target);
+        assertThat(deployment.at(target).pttl(key)).isGreaterThan(LocksFixture.PATIENT.expiry().toMillis());
+        assertStillHeld(held);
+    }
+
+    @Test
+    void refusedAskingIsReportedAndItsRedirectsArePaced() {
+        String key = "{c}";
+        ReactiveRedisLocks locks = deployment.clusterLocks(as("noasking", CLUSTER.uris().get(0)));
+        EmbeddedRedis source = CLUSTER.masterOf(key);
+        EmbeddedRedis target = otherMaster(CLUSTER, key);
+        CLUSTER.beginMove(key, target);
+        deployment.at(source).configResetstat();
+
+        long start = System.nanoTime();
+        CompletableFuture<RedisLock> acquiring;
+        try (LoggedLines log = new LoggedLines()) {
+            acquiring = locks.acquire(key).toFuture();
+            Await.until("it was redirected several times", () -> deployment.errors(source, "ASK") > 5);
+            assertThat(log.with("Grant +asking")).hasSize(1);
+        }
+        assertThat(deployment.errors(source, "ASK"))
+                .isLessThanOrEqualTo(1 + Duration.ofNanos(System.nanoTime() - start).toMillis() / 50);
+
+        CLUSTER.endMove(key, target);
+        assertThat(acquiring).succeedsWithin(Await.PATIENCE).matches(RedisLock::isAcquired);
+    }
+}
