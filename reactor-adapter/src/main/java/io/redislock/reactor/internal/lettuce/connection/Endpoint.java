@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
+import io.lettuce.core.RedisChannelHandler;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisCommandExecutionException;
 import io.lettuce.core.RedisCommandTimeoutException;
@@ -61,14 +62,14 @@ public final class Endpoint {
     public <T> Mono<T> query(Function<RedisReactiveCommands<String, String>, Mono<T>> command) {
         return timeout.limit(limit -> Mono.usingWhen(closedOnCancel(() -> open(limit)),
                 connection -> within(limit, command.apply(commands(connection))),
-                connection -> Mono.fromFuture(connection.closeAsync())));
+                connection -> Mono.fromRunnable(() -> close(connection))));
     }
 
     private Mono<StatefulRedisConnection<String, String>> probed(String unusedKey, Duration limit) {
         return open(limit).timed().flatMap(opened -> within(limit, WriteProbe.run(commands(opened.get()), unusedKey))
                 .onErrorMap(RedisCommandExecutionException.class,
                         refusal -> new RedisConnectionException(name() + " refuses writes", refusal))
-                .doOnError(failure -> opened.get().closeAsync())
+                .doOnError(failure -> close(opened.get()))
                 .thenReturn(opened.get())
                 .timed()
                 .map(probed -> {
@@ -107,11 +108,22 @@ public final class Endpoint {
             copy.withSentinelMasterId(uri.getSentinelMasterId());
         }
         sentinels.forEach(sentinel -> copy.withSentinel(RedisURI.builder(sentinel).withTimeout(limit).build()));
-        return copy.build();
+        RedisURI built = copy.build();
+        for (int i = 0; i < sentinels.size(); i++) {
+            built.getSentinels().get(i).applySsl(sentinels.get(i)); // the builder gave them the primary's TLS settings
+        }
+        return built;
     }
 
     static Mono<StatefulRedisConnection<String, String>> closedOnCancel(
             Supplier<Mono<StatefulRedisConnection<String, String>>> opening) {
-        return OwnConnections.closed(StatefulRedisConnection::closeAsync, null, opening);
+        return OwnConnections.closed(Endpoint::close, null, opening);
+    }
+
+    /** The shutdown of the client may have come first, and Lettuce warns of a second close. */
+    private static void close(StatefulRedisConnection<String, String> connection) {
+        if (!(connection instanceof RedisChannelHandler<?, ?> handler && handler.isClosed())) {
+            connection.closeAsync();
+        }
     }
 }

@@ -11,11 +11,14 @@ import io.lettuce.core.protocol.CommandArgs;
 import io.lettuce.core.protocol.CommandType;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
+import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
@@ -31,6 +34,17 @@ class EndpointTest {
         client.shutdown();
         server.kill();
         server.close();
+    }
+
+    @Test
+    void sentinelsKeepTheirOwnTlsSettings() {
+        RedisURI uri = RedisURI.create("rediss-sentinel://localhost#main");
+        uri.getSentinels().get(0).setSsl(false);
+
+        RedisURI copy = Endpoint.copy(uri, uri.getSentinels(), Duration.ofSeconds(2));
+
+        assertThat(copy.isSsl()).isTrue();
+        assertThat(copy.getSentinels()).hasSize(1).noneMatch(RedisURI::isSsl);
     }
 
     @ParameterizedTest
