@@ -15,7 +15,8 @@ class ArgumentsTest {
 
     @ParameterizedTest
     @ValueSource(strings = {
-        "uncontended", "handoff", "withlock", "processes", "wakeup", "idle", "memory", "scale", "failover", "overload"
+        "uncontended", "handoff", "withlock", "processes", "wakeup", "idle", "memory", "scale", "failover", "overload",
+        "fleet"
     })
     void eachSuiteHasItsName(String name) {
         Arguments.Run run = (Arguments.Run) Arguments.of(name);
@@ -27,7 +28,7 @@ class ArgumentsTest {
 
     @Test
     void allIsEverySuite() {
-        assertThat(((Arguments.Run) Arguments.of("all")).suites()).hasSize(10);
+        assertThat(((Arguments.Run) Arguments.of("all")).suites()).hasSize(11);
     }
 
     @Test

@@ -49,6 +49,17 @@ class BenchmarksTest {
     }
 
     @Test
+    void aFleetIsComparedWithTheFairLock() {
+        String json = folder.resolve("results.json").toString();
+
+        assertThat(benchmarks.run("fleet", "--only", "instances-8", "--seconds", "1", "--json", json)).isZero();
+        assertThat(benchmarks.run("report", json, "--out", folder.toString())).isZero();
+
+        assertThat(folder.resolve("performance.md")).content().contains("| redisson-fair |", "keys left",
+                "relative grants, instances-8, loop", "worst wait, instances-8, random");
+    }
+
+    @Test
     void aMistakeIsExplainedWithTheUsage() {
         assertThat(benchmarks.run("nonsense")).isEqualTo(2);
         assertThat(progress.toString(StandardCharsets.UTF_8))

@@ -28,7 +28,6 @@ final class Application {
     static final String DONE = "done";
     static final int FROZEN_SECONDS = 5;
 
-    private static final int CALLS_PER_SECOND = 20_000;
     private static final int BURST = 100_000;
     private static final int BYSTANDERS = 100;
     /** Enough to keep a slowed server busy, and too few to time out. */
@@ -64,7 +63,8 @@ final class Application {
         Holders bystanders = new Holders("bystander:", BYSTANDERS);
         bystanders.acquire(locks);
         switch (scenario) {
-            case FROZEN, FROZEN_CLUSTER, FROZEN_REDLOCK -> frozen();
+            case FROZEN, FROZEN_CLUSTER, FROZEN_REDLOCK -> frozen(20_000);
+            case FROZEN_REDLOCK_2000 -> frozen(2_000);
             case SLOWED -> slowed(uri);
             case BURST -> burst();
             case HELD_10000 -> held(10_000);
@@ -75,13 +75,13 @@ final class Application {
         answers.hasNext(); // stays connected while the keys are counted
     }
 
-    private void frozen() {
-        result("before", traffic.arrive(CALLS_PER_SECOND, Math.min(3, seconds)), "successes/s");
+    private void frozen(int callsPerSecond) {
+        result("before", traffic.arrive(callsPerSecond, Math.min(3, seconds)), "successes/s");
         System.out.println(FREEZE);
         // Up to a whole lease after the thaw, so that a bystander whose renewals starve is lost.
-        traffic.arrive(CALLS_PER_SECOND, FROZEN_SECONDS + Math.min(30, seconds));
+        traffic.arrive(callsPerSecond, FROZEN_SECONDS + Math.min(30, seconds));
         outcomes();
-        OptionalLong recovery = traffic.untilNormal(answers.nextLong(), CALLS_PER_SECOND);
+        OptionalLong recovery = traffic.untilNormal(answers.nextLong(), callsPerSecond);
         result("recovered", recovery.isPresent() ? 1 : 0, "of 1");
         recovery.ifPresent(nanos -> result("recovery", nanos / 1e6, "ms"));
     }

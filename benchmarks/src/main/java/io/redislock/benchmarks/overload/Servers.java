@@ -29,7 +29,7 @@ final class Servers implements AutoCloseable {
     Servers(Scenario scenario) {
         nodes = switch (scenario) {
             case FROZEN_CLUSTER -> RedisCluster.start(3, 0).nodes();
-            case FROZEN_REDLOCK -> Stream.generate(EmbeddedRedis::start).limit(3).toList();
+            case FROZEN_REDLOCK, FROZEN_REDLOCK_2000 -> Stream.generate(EmbeddedRedis::start).limit(3).toList();
             default -> List.of(EmbeddedRedis.start("enable-debug-command local"));
         };
     }

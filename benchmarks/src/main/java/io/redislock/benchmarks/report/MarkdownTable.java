@@ -24,12 +24,15 @@ final class MarkdownTable {
     }
 
     String text() {
-        List<LockLibrary> columns = Arrays.stream(LockLibrary.values())
+        Map<String, String> titles = new LinkedHashMap<>();
+        Arrays.stream(LockLibrary.values())
                 .filter(library -> rows.stream().anyMatch(row -> row.library().equals(library.label())))
-                .toList();
+                .forEach(library -> titles.put(library.label(), library.title(environment.versions())));
+        rows.forEach(row -> titles.putIfAbsent(row.library(), row.library())); // those of a single suite
+        List<String> columns = List.copyOf(titles.keySet());
         StringBuilder text = new StringBuilder();
         text.append("| What | Unit |");
-        columns.forEach(column -> text.append(' ').append(column.title(environment.versions())).append(" |"));
+        columns.forEach(column -> text.append(' ').append(titles.get(column)).append(" |"));
         text.append(" ÷ Lettuce | ÷ Redisson |\n|---|---|").append("--:|".repeat(columns.size() + 2)).append('\n');
         lines().values().forEach(line -> text.append(line(line, columns)).append('\n'));
         text.append('\n').append(origin()).append('\n');
@@ -46,7 +49,7 @@ final class MarkdownTable {
         return lines;
     }
 
-    private static String line(List<Row> compared, List<LockLibrary> columns) {
+    private static String line(List<Row> compared, List<String> columns) {
         Row any = compared.get(0);
         StringBuilder text = new StringBuilder("| %s: %s, %s | %s |".formatted(
                 any.suite(), any.measure(), any.setting(), any.unit()));
@@ -60,14 +63,14 @@ final class MarkdownTable {
 
     /** Of this library's value to that of a peer. */
     private static String ratio(List<Row> compared, LockLibrary peer) {
-        Double ours = value(compared, LockLibrary.REACTIVE_REDIS_LOCK);
-        Double theirs = value(compared, peer);
+        Double ours = value(compared, LockLibrary.REACTIVE_REDIS_LOCK.label());
+        Double theirs = value(compared, peer.label());
         return ours == null || theirs == null || theirs == 0 ? " – |" : " " + Numbers.shown(ours / theirs) + " |";
     }
 
-    private static @Nullable Double value(List<Row> compared, LockLibrary library) {
+    private static @Nullable Double value(List<Row> compared, String library) {
         return compared.stream()
-                .filter(row -> row.library().equals(library.label()))
+                .filter(row -> row.library().equals(library))
                 .findFirst()
                 .map(Row::value)
                 .orElse(null);

@@ -48,6 +48,17 @@ public final class ServerCounters implements AutoCloseable {
         return found.find() ? Long.parseLong(found.group(1)) : 0;
     }
 
+    /** All commands that the server has run, including those in scripts, except INFO. */
+    public long commands() {
+        return Pattern.compile("(?m)^cmdstat_(?!info:)[^:]+:calls=(\\d+)")
+                .matcher(connection.sync().info("commandstats")).results()
+                .mapToLong(found -> Long.parseLong(found.group(1))).sum();
+    }
+
+    public long keys() {
+        return connection.sync().dbsize();
+    }
+
     /** The processor time that the server has taken since it was started, in seconds. */
     public double processorSeconds() {
         return processorSeconds(connection.sync().info("cpu"));

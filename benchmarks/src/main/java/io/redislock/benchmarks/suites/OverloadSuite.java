@@ -1,6 +1,5 @@
 package io.redislock.benchmarks.suites;
 
-import io.redislock.benchmarks.UsageException;
 import io.redislock.benchmarks.overload.OverloadRun;
 import io.redislock.benchmarks.overload.Scenario;
 import java.util.List;
@@ -34,12 +33,7 @@ record OverloadSuite(List<OverloadRun> runs) implements Suite {
 
     @Override
     public Suite only(String part) {
-        List<OverloadRun> chosen = runs.stream().filter(run -> labels(run).anyMatch(part::equals)).toList();
-        if (chosen.isEmpty()) {
-            throw new UsageException("--only needs one of "
-                    + runs.stream().flatMap(OverloadSuite::labels).distinct().sorted().toList() + ", not " + part);
-        }
-        return new OverloadSuite(chosen);
+        return new OverloadSuite(Parts.named(part, runs, OverloadSuite::labels));
     }
 
     private static Stream<String> labels(OverloadRun run) {
