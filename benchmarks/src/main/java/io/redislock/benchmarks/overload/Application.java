@@ -135,6 +135,7 @@ final class Application {
         Await.within(Await.PATIENCE, () -> traffic.pending() == 0);
         result("succeeded", traffic.succeeded.get(), "calls");
         result("refused", traffic.refused.get(), "calls");
+        result("unsent", traffic.unsent.get(), "calls");
         result("failed", traffic.failed.get(), "calls");
         result("unanswered", traffic.pending(), "calls");
     }

@@ -24,6 +24,7 @@ final class Traffic {
 
     final AtomicLong succeeded = new AtomicLong();
     final AtomicLong refused = new AtomicLong();
+    final AtomicLong unsent = new AtomicLong();
     final AtomicLong failed = new AtomicLong();
 
     private final RenewedLocks locks;
@@ -64,6 +65,10 @@ final class Traffic {
             refused.incrementAndGet();
             return;
         }
+        if (failure instanceof LockUnavailableException && failure.toString().contains("too many earlier calls")) {
+            unsent.incrementAndGet();
+            return;
+        }
         if (shownFailures.add(failure.getClass())) {
             System.err.println("First failure of its kind: " + failure);
         }
@@ -71,7 +76,7 @@ final class Traffic {
     }
 
     long pending() {
-        return started - succeeded.get() - refused.get() - failed.get();
+        return started - succeeded.get() - refused.get() - unsent.get() - failed.get();
     }
 
     /** Nanoseconds from this moment until the first second of normal service begins; empty if there was none. */
