@@ -107,7 +107,7 @@ final class LockedKey {
         MethodBasedEvaluationContext context = new MethodBasedEvaluationContext(null, method, arguments, NAMES) {
             @Override
             public @Nullable Object lookupVariable(String name) {
-                int renamed = names.contains(name) ? -1 : annotatedNames.indexOf(name);
+                int renamed = position(name) >= 0 ? -1 : annotatedNames.indexOf(name);
                 Object argument = super.lookupVariable(renamed < 0 ? name : "a" + renamed);
                 parts.read(argument);
                 return argument;
@@ -115,6 +115,17 @@ final class LockedKey {
         };
         context.setTypeConverter(parts);
         return context;
+    }
+
+    /** The parameter that the method itself knows by this name, which may be #a0 or #p0; otherwise -1. */
+    private int position(String name) {
+        int position = names.indexOf(name);
+        for (int i = 0; position < 0 && i < method.getParameterCount(); i++) {
+            if (name.equals("a" + i) || name.equals("p" + i)) {
+                position = i;
+            }
+        }
+        return position;
     }
 
     private static List<String> names(Method method) {
@@ -136,7 +147,7 @@ final class LockedKey {
                     ? "Compile with the option -parameters, or write #a0 for the first argument."
                     : "Its arguments are: " + String.join(", ", known) + ".", null);
         }
-        int own = names.indexOf(name);
+        int own = position(name);
         int annotated = annotatedNames.indexOf(name);
         if (own >= 0 && annotated >= 0 && own != annotated) {
             warnings.warn("#" + name + " is read as #a" + own + ", but is #a" + annotated + " of the annotated method",

@@ -83,7 +83,7 @@ final class LockedKeyParts implements TypeConverter {
         for (int i = 0; i < found.size(); i++) {
             Object value = found.get(i);
             if (value != null) {
-                contents(value).stream().limit(Math.max(0, MAX_SEARCHED - found.size())).forEach(found::add);
+                found.addAll(readableContents(value, Math.max(0, MAX_SEARCHED - found.size())));
             }
         }
         return found.stream().filter(Objects::nonNull);
@@ -93,6 +93,15 @@ final class LockedKeyParts implements TypeConverter {
     static boolean inherits(Class<?> type, String method) {
         return !type.isInterface() && !type.isPrimitive()
                 && ClassUtils.getMethod(type, method).getDeclaringClass() == Object.class;
+    }
+
+    /** The search reaches what the key never reads, such as a list that another thread is changing. */
+    private static List<?> readableContents(Object value, int limit) {
+        try {
+            return contents(value).stream().limit(limit).toList();
+        } catch (RuntimeException unreadable) {
+            return List.of();
+        }
     }
 
     private static Collection<?> contents(Object value) {

@@ -72,7 +72,7 @@ final class LockedMethod {
                     "Make it a method that a subclass could override; in Kotlin, open.", null);
         }
         if (skipIfBusy) {
-            LockedResult.requireEmptyAllowed(method, adapter);
+            LockedResult.checkSkippable(method, adapter, warnings);
         }
         LockedResult.warnOfNestedPublisher(method, warnings);
         if (locked.name().contains("${") || locked.name().contains("#")) {

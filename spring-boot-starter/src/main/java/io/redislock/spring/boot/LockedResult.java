@@ -11,6 +11,10 @@ import org.springframework.core.MethodParameter;
 import org.springframework.core.ReactiveAdapter;
 import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.core.ResolvableType;
+import org.springframework.core.annotation.MergedAnnotations;
+import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
+import org.springframework.scheduling.annotation.Scheduled;
+import org.springframework.util.ClassUtils;
 
 /** Checks the return type of a {@link Locked} method. */
 final class LockedResult {
@@ -21,14 +25,23 @@ final class LockedResult {
     private LockedResult() {
     }
 
-    /** Refuses a type that cannot say that the method was skipped. */
-    static void requireEmptyAllowed(Method method, @Nullable ReactiveAdapter adapter) {
+    /** Reports a type that cannot say that the method was skipped. Refuses it if callers would unbox the null. */
+    static void checkSkippable(Method method, @Nullable ReactiveAdapter adapter, LockedWarnings warnings) {
         MethodParameter result = new MethodParameter(method, -1);
-        if (adapter != null ? !adapter.supportsEmpty() : !result.isOptional() && !returnsUnitOrVariable(method)) {
-            throw LockedMethod.refused(method, "skipIfBusy leaves no result when the lock is busy, but the return type "
-                            + result.getParameterType().getSimpleName() + " requires one",
-                    "Return a nullable type, Unit or a publisher that may be empty, or remove skipIfBusy.", null);
+        boolean mayBeEmpty =
+                adapter != null ? adapter.supportsEmpty() : result.isOptional() || returnsUnitOrVariable(method);
+        boolean ignored = MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY).isPresent(Scheduled.class);
+        if (mayBeEmpty || ignored) {
+            return;
         }
+        Class<?> type = result.getParameterType();
+        String finding = "skipIfBusy leaves no result when the lock is busy, but the return type "
+                + type.getSimpleName() + " requires one";
+        String remedy = "Return a nullable type, Unit or a publisher that may be empty, or remove skipIfBusy.";
+        if (ClassUtils.isPrimitiveOrWrapper(type) && !ClassUtils.isVoidType(type)) {
+            throw LockedMethod.refused(method, finding, remedy, null);
+        }
+        warnings.warn(finding, remedy);
     }
 
     /** Warns of a publisher within the result: it is subscribed to when the method's own has ended. */

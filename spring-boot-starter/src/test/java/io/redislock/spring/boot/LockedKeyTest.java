@@ -1,6 +1,7 @@
 package io.redislock.spring.boot;
 
 import java.lang.reflect.Method;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -95,6 +96,23 @@ class LockedKeyTest {
         assertThat(log).doesNotContain("@Locked");
     }
 
+    @Test
+    void unreadableCollectionBesideTheKeyDoesNotFailIt() {
+        List<Integer> lines = new ArrayList<>(List.of(1));
+        List<Integer> modifiedConcurrently = lines.subList(0, 1);
+        lines.add(2);
+
+        assertThat(key("#id[0]").of(new Object[] {List.of("annulled", modifiedConcurrently)})).isEqualTo("annulled");
+    }
+
+    @Test
+    void positionComesBeforeANameInTheInterface(CapturedOutput log) {
+        Method move = ClassUtils.getMethod(Renaming.class, "move", String.class, String.class);
+
+        assertThat(new LockedKey(move, "#a1", new LockedWarnings(move)).of(new Object[] {"x", "y"})).isEqualTo("y");
+        assertThat(log).contains("is #a0 of the annotated method");
+    }
+
     private static LockedKey key(String expression) {
         return new LockedKey(PAY, expression, new LockedWarnings(PAY));
     }
@@ -103,12 +121,20 @@ class LockedKeyTest {
 
         @Locked("'order:' + #orderId")
         Mono<Void> pay(Object orderId);
+
+        @Locked("#a1")
+        Mono<Void> move(String a1, String a2);
     }
 
     static class Renaming implements Orders {
 
         @Override
         public Mono<Void> pay(Object id) {
+            return Mono.empty();
+        }
+
+        @Override
+        public Mono<Void> move(String from, String to) {
             return Mono.empty();
         }
     }
