@@ -81,8 +81,9 @@ private suspend fun <T> despiteCancel(
     scope: WorkScope,
     block: suspend CoroutineScope.(RedisLock) -> T,
 ): T {
-    val outcome = runCatching { withContext(NonCancellable) { whileHeld(lock, scope.enclosingLosses(), block) } }
     val caller = currentCoroutineContext()
+    caller.ensureActive() // a cancel before holdEnclosing may have released the enclosing locks
+    val outcome = runCatching { withContext(NonCancellable) { whileHeld(lock, scope.enclosingLosses(), block) } }
     if (!caller.isActive) {
         outcome.onFailure { GuardedWork.logUnawaited(lock, it) }
         caller.ensureActive()

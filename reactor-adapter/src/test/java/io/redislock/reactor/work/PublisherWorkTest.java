@@ -4,6 +4,7 @@ import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.work.GuardedWork;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.reactor.support.LoggedLines;
 import io.redislock.reactor.support.VirtualLocks;
@@ -13,15 +14,18 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Random;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
 import reactor.test.StepVerifier;
 import reactor.test.publisher.TestPublisher;
 
@@ -123,6 +127,34 @@ class PublisherWorkTest {
         work.complete();
 
         assertThat(virtual.store.value("outer")).isEmpty();
+    }
+
+    @Test
+    @Tag("thorough")
+    void finishingWorkThatBeginsDuringACancelKeepsTheEnclosingLock() {
+        for (int round = 0; round < 20_000; round++) {
+            RedisLock outer = locks.acquire("outer" + round).block();
+            RedisLock inner = locks.acquire("inner" + round).block();
+            Sinks.One<RedisLock> grant = Sinks.one();
+            TestPublisher<String> racing = TestPublisher.create();
+            Disposable caller = GuardedWork.many(Mono.just(outer), LockOptions.defaults(),
+                    held -> GuardedWork.many(grant.asMono(), FINISHING, lock -> racing)).subscribe();
+            AtomicBoolean granting = new AtomicBoolean();
+
+            CompletableFuture<?> granted = CompletableFuture.runAsync(() -> {
+                granting.set(true);
+                grant.tryEmitValue(inner);
+            });
+            while (!granting.get()) {
+                Thread.onSpinWait();
+            }
+            caller.dispose();
+            granted.join();
+
+            assertThat(outer.isAcquired()).isEqualTo(racing.wasSubscribed());
+            racing.complete();
+            inner.release().block();
+        }
     }
 
     @Test

@@ -67,15 +67,15 @@ final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
             acquiring = null;
             wanted = !cancelled;
             scope.begin(acquired, () -> release(acquired));
+            if (finishOnCancel) {
+                scope.holdEnclosing(); // under the monitor: the next cancel is ignored, yet would release them
+            }
         }
         if (!wanted) {
             abort(null);
             return;
         }
         callWork(() -> {
-            if (finishOnCancel) {
-                scope.holdEnclosing();
-            }
             // Before the work is called: a subscriber in the work would come first, and could delay the loss.
             acquired.lost().subscribe(loss -> lost(new LockLostException(acquired.key(), loss)), this::lost);
             Flux.<T>defer(() -> called(acquired)).contextWrite(scope::within).subscribe(this);
