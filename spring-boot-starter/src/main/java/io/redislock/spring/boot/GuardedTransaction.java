@@ -64,7 +64,7 @@ final class GuardedTransaction {
 
     /** Decorates what Spring's transaction advice returns. Outside a lock, returns it unchanged. */
     static Publisher<Object> around(Publisher<Object> transaction, ContextView context) {
-        WorkScope scope = WorkScope.current(context);
+        WorkScope scope = WorkScope.currentOrBlocking(context);
         return scope == null ? transaction : Flux.create(caller -> {
             if (!caller.isCancelled()) {
                 new GuardedTransaction(scope, context).run(transaction, caller);
@@ -85,8 +85,7 @@ final class GuardedTransaction {
         caller.onCancel(this::cancel);
         try {
             transaction.subscribe(new Relay(caller));
-        } catch (RuntimeException | Error fatal) { // Reactor throws these instead of signalling them
-            bodyRunning = false;
+        } catch (RuntimeException | Error fatal) { // from the transaction manager, so no signal will follow
             cancel();
             end();
             throw fatal;
@@ -108,12 +107,23 @@ final class GuardedTransaction {
 
     private Flux<Object> failOnCancel(Publisher<Object> body, ContextView context) {
         Mono<Object> outcome = childrenEnded().then(Mono.defer(() -> cancelled ? rollBack(context) : Mono.empty()));
-        return cancelled ? outcome.flux() : Flux.from(body)
+        return cancelled ? outcome.flux() : signallingFatalErrors(body)
                 .doFirst(() -> bodyRunning = true)
                 .doOnTerminate(() -> bodyRunning = false)
                 .takeUntilOther(cancellation.asMono())
-                .onErrorResume(failure -> outcome.then(Mono.error(failure)))
+                .onErrorResume(failure -> outcome.then(Mono.error(failure).hide())) // then() would throw a fatal one
                 .concatWith(outcome);
+    }
+
+    /** Reactor throws these at the thread that began the transaction, so Spring would never roll back. */
+    private static Flux<Object> signallingFatalErrors(Publisher<Object> body) {
+        return Flux.from(subscriber -> {
+            try {
+                body.subscribe(subscriber);
+            } catch (RuntimeException | Error fatal) {
+                subscriber.onError(fatal);
+            }
+        });
     }
 
     /** Nested transactions share Spring's mutable context, so cancelled ones must unwind from the inside out. */

@@ -46,7 +46,6 @@ final class TransactionAdvicePostProcessor implements SmartInstantiationAwareBea
         if (advisors == null) { // a mock of a proxy
             return;
         }
-        int outermostTransaction = advisors.length;
         for (int index = 0; index < advisors.length; index++) {
             Advisor advisor = advisors[index];
             if (advisor.getAdvice() instanceof TransactionInterceptor transactions) {
@@ -58,10 +57,11 @@ final class TransactionAdvicePostProcessor implements SmartInstantiationAwareBea
                 Pointcut methods = advisor instanceof PointcutAdvisor some ? some.getPointcut() : Pointcut.TRUE;
                 proxy.replaceAdvisor(advisor,
                         new DefaultPointcutAdvisor(methods, new GuardedTransactionInterceptor(transactions)));
-                outermostTransaction = Math.min(outermostTransaction, index);
-            } else if (advisor instanceof LockedMethods && index > outermostTransaction) {
+            } else if (advisor instanceof LockedMethods && index > 0
+                    && advisors[index - 1].getAdvice() instanceof TransactionInterceptor) {
+                // Never past other advice: authorization or a retry may rely on being outside the lock.
                 proxy.removeAdvisor(index);
-                proxy.addAdvisor(outermostTransaction, advisor);
+                proxy.addAdvisor(index - 1, advisor);
             }
         }
     }

@@ -7,13 +7,17 @@ import java.util.concurrent.atomic.AtomicInteger;
 
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
+import org.aopalliance.intercept.MethodInterceptor;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.springframework.aop.Advisor;
 import org.springframework.aop.framework.ProxyFactory;
+import org.springframework.aop.support.NameMatchMethodPointcutAdvisor;
 import org.springframework.beans.factory.annotation.Autowired;
+import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.annotation.Configuration;
@@ -50,6 +54,33 @@ class TransactionKindsTest extends TransactionFixture {
             assertHeldDuring("commit", context);
             assertThat(steps.historyAtRelease()).isEqualTo("begin work commit release");
         });
+    }
+
+    @Test
+    void transactionThatBlockingWorkSubscribesToIsAwaited() {
+        runner().run(context -> {
+            Accounts accounts = context.getBean(Accounts.class);
+            ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);
+            cancelDuring("commit", locks.withLockCallable(KEY, lock -> accounts.required(work).block()));
+
+            assertHeldDuring("commit", context);
+            assertThat(steps.historyAtRelease()).isEqualTo("begin work commit release");
+        });
+    }
+
+    @Test
+    void lockIsNotMovedAheadOfOtherAdvice() {
+        NameMatchMethodPointcutAdvisor security = new NameMatchMethodPointcutAdvisor(
+                (MethodInterceptor) call -> Mono.just("denied"));
+        security.setMappedName("locked");
+        security.setOrder(200);
+        runner(TransactionsFirst.class).withBean("security", Advisor.class, () -> security,
+                bean -> bean.setRole(BeanDefinition.ROLE_INFRASTRUCTURE)).run(context -> {
+                    Accounts accounts = context.getBean(Accounts.class);
+
+                    assertThat(accounts.locked(Mono.just("done")).block(Await.PATIENCE)).isEqualTo("denied");
+                    assertThat(steps.history()).isEmpty();
+                });
     }
 
     @Test

@@ -128,15 +128,20 @@ class TransactionOutcomesTest extends TransactionFixture {
         });
     }
 
-    @Test
-    void fatalErrorRollsBackAndReleasesTheLock() {
+    @ParameterizedTest
+    @CsvSource({"begin", "rollback"})
+    void fatalErrorRollsBackAndReleasesTheLock(String asynchronous) {
         runner().run(context -> {
             Accounts accounts = context.getBean(Accounts.class);
             Mono<Void> overflow = Mono.fromRunnable(() -> {
                 throw new StackOverflowError();
             });
+            steps.pause(asynchronous);
 
-            assertThat(accounts.lockedTransaction(overflow).toFuture()).failsWithin(Await.PATIENCE)
+            CompletableFuture<Void> call = accounts.lockedTransaction(overflow).toFuture();
+
+            assertHeldDuring(asynchronous, context);
+            assertThat(call).failsWithin(Await.PATIENCE)
                     .withThrowableThat().withRootCauseInstanceOf(StackOverflowError.class);
             assertThat(steps.historyAtRelease()).isEqualTo("begin rollback release");
         });

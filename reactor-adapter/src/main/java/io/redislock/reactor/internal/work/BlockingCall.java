@@ -20,7 +20,7 @@ import reactor.core.scheduler.Schedulers;
 final class BlockingCall<T> implements Runnable {
 
     /** What a blocking function subscribes to does not inherit its Reactor context. */
-    private static final ThreadLocal<Boolean> RUNNING = ThreadLocal.withInitial(() -> false);
+    private static final ThreadLocal<WorkScope> RUNNING = new ThreadLocal<>();
 
     private final RedisLock lock;
     private final LockCallable<? extends T> function;
@@ -36,7 +36,7 @@ final class BlockingCall<T> implements Runnable {
         this.scope = Objects.requireNonNull(WorkScope.current(sink.contextView()), "scope");
     }
 
-    static boolean isOnThisThread() {
+    static @Nullable WorkScope scopeOfThisThread() {
         return RUNNING.get();
     }
 
@@ -82,7 +82,7 @@ final class BlockingCall<T> implements Runnable {
 
     private synchronized boolean attach() {
         thread = Thread.currentThread();
-        RUNNING.set(true);
+        RUNNING.set(scope);
         return !cancelled;
     }
 

@@ -46,6 +46,12 @@ public final class WorkScope {
         return context.getOrDefault(WorkScope.class, null);
     }
 
+    /** As {@link #current}, or else the scope of the blocking function that is running on this thread. */
+    public static @Nullable WorkScope currentOrBlocking(ContextView context) {
+        WorkScope scope = current(context);
+        return scope == null ? BlockingCall.scopeOfThisThread() : scope;
+    }
+
     /** The scope that an acquisition with this context is for; {@code null} for a bare {@code acquire}. */
     public static @Nullable WorkScope ofAcquisition(ContextView context) {
         return context.getOrDefault(Key.ACQUIRING, null);
@@ -53,7 +59,7 @@ public final class WorkScope {
 
     /** Whether a call with this context, on this thread, comes from work that is running under a lock. */
     public static boolean encloses(ContextView context) {
-        return firstRunning(current(context)) != null || BlockingCall.isOnThisThread();
+        return firstRunning(current(context)) != null || BlockingCall.scopeOfThisThread() != null;
     }
 
     private static @Nullable WorkScope firstRunning(@Nullable WorkScope innermost) {
