@@ -41,8 +41,10 @@ final class CoroutineCall {
                     lock = acquired;
                     return work;
                 })
-                .onErrorResume(failure -> Mono.when(coroutines).then(Mono.error(failure)))
+                // Hidden, because then() would throw a fatal error instead of signalling it.
+                .onErrorResume(failure -> Mono.when(coroutines).then(Mono.error(failure).hide()))
                 .doOnTerminate(ended::tryEmitEmpty)
+                .hide() // so would doOnTerminate before a conditional subscriber
                 .doFinally(signal -> {
                     if (signal == SignalType.CANCEL) {
                         releasedOrLost().then(Mono.when(coroutines)).subscribe(null, null, ended::tryEmitEmpty);

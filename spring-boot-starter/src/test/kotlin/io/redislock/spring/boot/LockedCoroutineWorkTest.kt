@@ -53,6 +53,15 @@ internal class LockedCoroutineWorkTest {
     private val redis get() = application.getBean(StringRedisTemplate::class.java)
 
     @Test
+    fun fatalErrorReachesTheCaller() =
+        inEachForm { bean, form ->
+            val outcome = runCatching { bean.call(form) { throw ExceptionInInitializerError() } }
+
+            assertThat(outcome.exceptionOrNull()).isInstanceOf(ExceptionInInitializerError::class.java)
+            assertThat(redis.hasKey(key)).isFalse()
+        }
+
+    @Test
     fun workHasTheCallersContextItsLockAndItsTransaction() =
         inEachForm { bean, form ->
             val result =
