@@ -152,7 +152,7 @@ class RoundTripsTest {
     void eachRetryIsOneAcquisition() {
         locks.acquire(busy, ONCE.retry(4, Duration.ofMillis(1)).maxRetryDelay(Duration.ofMillis(1))).block();
 
-        assertThat(FIXTURE.calls("set")).isEqualTo(5);
+        assertThat(FIXTURE.attempts()).isEqualTo(5);
     }
 
     @Test

@@ -113,7 +113,8 @@ class IdleWaitersTest {
         TimeUnit.NANOSECONDS.sleep(DELAY.multipliedBy(2).toNanos());
 
         assertThat(FIXTURE.attempts()).as("attempts after the cancel").isZero();
-        assertThat(FIXTURE.redis().dbsize()).as("keys left").isZero();
+        assertThat(FIXTURE.exists(key)).isFalse();
+        Await.until("the keys of the queue have expired", () -> FIXTURE.redis().dbsize() == 0);
     }
 
     /** Lets all of them ask, in this order, and returns when the last one waits. */

@@ -42,9 +42,12 @@ class TrackingOverflowTest {
         FIXTURE.loadScripts();
     }
 
+    /** A process's own commands for the queue can make the server forget its key, which is not reported. */
     @Test
-    void attemptsOfThoseWithALongScheduleStayFewAndEachIsWoken() {
-        assertThat(attemptsPerKeyOf(waits(LongWait.SCHEDULE))).isLessThan(BOUND);
+    void attemptsOfThoseWithALongScheduleStayFewAndEachHasItsLock() {
+        LockOptions schedule = LocksFixture.PATIENT.retry(10, Duration.ofSeconds(3));
+
+        assertThat(attemptsPerKeyOf(waits(schedule))).isLessThan(BOUND);
     }
 
     @Test

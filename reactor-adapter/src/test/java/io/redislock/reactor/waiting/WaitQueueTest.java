@@ -115,8 +115,8 @@ class WaitQueueTest {
             assertThat(waiters.ends()).hasSize(i + 1);
         }
 
-        // 256 at first, and twice as many each time that nobody else was there.
-        assertThat(pauses).isEqualTo(2);
+        // After 20 ms of these 50. The next run would be twice as long, as the pause went unused.
+        assertThat(pauses).isEqualTo(1);
     }
 
     @Test

@@ -15,6 +15,7 @@ import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.QueueStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Window;
 import java.time.Duration;
@@ -47,6 +48,12 @@ public final class LettuceLockStore implements LockStore {
     @Override
     public @Nullable StoreFailure unreachable(LockKey key, Duration timeout) {
         return connections.to(key.onTheWire()).unreachable(timeout);
+    }
+
+    @Override
+    public @Nullable QueueStore queue(String keyOnTheWire) {
+        PrimaryConnection server = connections.to(keyOnTheWire);
+        return server.isWatched() && server.isConnected() ? new LettuceQueueStore(connections) : null;
     }
 
     @Override

@@ -46,6 +46,11 @@ public interface LockStore {
         return null;
     }
 
+    /** Where processes queue for this key at present; {@code null} when they cannot. */
+    default @Nullable QueueStore queue(String keyOnTheWire) {
+        return null;
+    }
+
     /** Runs something that sends several commands for this key, which are written together where that is possible. */
     default void together(LockKey key, Runnable sending) {
         sending.run();

@@ -41,9 +41,8 @@ final class ChangePace {
      *
      * @param holderEndNanos when the holder's lease ends; {@link LockTable#NEVER} when it has no end
      * @param afterChange whether the attempt was made because of a change
-     * @return whether the holder is another one than the last time
      */
-    boolean busy(long nowNanos, long holderEndNanos, boolean afterChange) {
+    void busy(long nowNanos, long holderEndNanos, boolean afterChange) {
         boolean another = !seenBusy || Math.abs(endNanos - holderEndNanos) > SAME_END_NANOS;
         if (another) {
             gapNanos = afterChange ? SHORTEST_GAP_NANOS : 0;
@@ -53,6 +52,5 @@ final class ChangePace {
         seenBusy = true;
         endNanos = holderEndNanos;
         lastNanos = nowNanos;
-        return another;
     }
 }

@@ -37,7 +37,7 @@ import reactor.core.scheduler.Schedulers;
  *      +------------------ no waiter, attempt, holder +
  * </pre>
  * A holder whose work has ended can also hand the lock on to the first waiter, without a command: see
- * {@link SharedLease}.
+ * {@link SharedLease}. Whether other processes come first is up to the {@link Turn}.
  *
  * <p>An event changes the state under this object's monitor, for a few instructions that call no foreign code. Then
  * {@link #decide} finds out what to do now. The commands and signals that follow from it run after that, outside the
@@ -50,6 +50,7 @@ final class LockEntry {
     private final LockTable table;
     private final String key;
     private final WaitQueue waiters = new WaitQueue();
+    private final Turn turn;
     private @Nullable WakeUps wakeUps;
     private @Nullable Attempt attempt;
     private @Nullable HeldLease holder;
@@ -66,6 +67,7 @@ final class LockEntry {
     LockEntry(LockTable table, String key) {
         this.table = table;
         this.key = key;
+        this.turn = table.queues().recall(key, table.now());
     }
 
     // ---- events ---------------------------------------------------------------------------------------------------
@@ -181,7 +183,7 @@ final class LockEntry {
                 holder = null;
                 held = false;
                 if (waiters.size() > 0) {
-                    wakeUps().released(now, attempt != null);
+                    wakeUps().released(now, attempt != null, table.queues().isAvailable(key));
                 }
             }
         });
@@ -227,6 +229,17 @@ final class LockEntry {
         });
     }
 
+    /** A key of the queue between processes has changed. */
+    void queueChanged() {
+        Place place;
+        synchronized (this) {
+            place = gone ? null : turn.place();
+        }
+        if (place != null) {
+            place.changed();
+        }
+    }
+
     private void mayBeFree(long now) {
         held = false;
         if (waiters.size() > 0) {
@@ -236,11 +249,11 @@ final class LockEntry {
 
     /** The server no longer reports changes: waiters that relied on it follow their schedules again. */
     void unwatched() {
-        on(now -> waiters.all().forEach(waiter -> {
-            if (waiters.isIdle(waiter)) {
-                waiters.schedule(waiter, waiter.nextDueNanos(now));
-            }
-        }));
+        on(now -> {
+            turn.leave(steps);
+            waiters.all().stream().filter(waiters::isIdle)
+                    .forEach(waiter -> waiters.schedule(waiter, waiter.nextDueNanos(now)));
+        });
     }
 
     /** The locks are closing. An attempt in flight is awaited, and what it acquires is released. */
@@ -289,7 +302,7 @@ final class LockEntry {
             steps = new Steps();
             table.closing().begin(); // before the entry may end, so that closing waits for what follows
             if (waiters.size() == 0 && attempt == null) {
-                endOrShrink();
+                endOrShrink(now);
             }
         }
         following.run();
@@ -298,11 +311,13 @@ final class LockEntry {
     }
 
     /** No caller waits. Most held locks are never waited for, so little is kept for them. */
-    private void endOrShrink() {
+    private void endOrShrink(long now) {
         timer.dispose();
         timerNanos = LockTable.NEVER;
         if (holder == null) {
             gone = true;
+            turn.entryEnded(now);
+            table.queues().remember(key, turn);
             table.remove(key, this);
         } else if (wakeUps != null && !wakeUps.isContended()) {
             wakeUps = null;
@@ -324,7 +339,14 @@ final class LockEntry {
             failUnanswered(timeouts, now);
         }
         Waiter first = waiters.first();
-        if (first != null && attempt == null && now >= wakeUps().nextNanos()) {
+        if (first != null && (first.hasRetried() || first.mayWait(now))) {
+            turn.want(table.queues(), first, now, steps, () -> on(later -> { }));
+        }
+        if (first != null && isQueued(now)) {
+            if (turn.endRun()) {
+                wakeUps().queued(now);
+            }
+        } else if (first != null && attempt == null && now >= wakeUps().nextNanos()) {
             first.countAttempt();
             ask(first, now); // in addition to its schedule: uses up no retry
         }
@@ -337,15 +359,26 @@ final class LockEntry {
                 waiters.schedule(first, first.nextDueNanos(now));
             }
             sleep(now);
-        } else if (attempt != null) {
+            return;
+        }
+        turn.leave(steps);
+        if (attempt != null) {
             steps.send(attempt::withdraw);
         }
+    }
+
+    /** Whether other processes come first. Waiters that are owed an answer get it all the same. */
+    private boolean isQueued(long now) {
+        return holder == null && attempt == null && timeouts == null && turn.mustWait(now) && !waiters.isAnyAwaiting();
     }
 
     /** An attempt is due by the waiter's own schedule. */
     private void attemptDue(Waiter waiter, long now) {
         waiter.countAttempt();
-        if (attempt == null && mayAsk(waiter, now)) {
+        // The last attempt always asks, and so do retries while the queue does not answer.
+        if (isQueued(now) && waiter.mayWait(now) && (turn.isBehind() || !waiter.hasRetried())) {
+            wakeUps().queued(now);
+        } else if (attempt == null && mayAsk(waiter, now)) {
             ask(waiters.first(), now);
         }
         if (attempt != null) {
@@ -381,13 +414,19 @@ final class LockEntry {
         Attempt made = new Attempt(this, first, timeouts.left(first, now));
         attempt = made;
         // Several waiters go first: each new attempt has only the rest of a timeout, and would never reach the front.
-        boolean urgent = waiters.size() > 1;
+        boolean urgent = waiters.size() > 1 || turn.place() != null;
         steps.send(() -> made.enter(table.window(first.key()), urgent));
     }
 
     /** Sets the one timer of the key. A timer that is too early is not moved: it is set again when it fires. */
     private void sleep(long now) {
-        long untilNanos = Math.min(waiters.nextDueNanos(), attempt == null ? wakeUps().nextNanos() : LockTable.NEVER);
+        long untilNanos = waiters.nextDueNanos();
+        if (attempt == null && !isQueued(now)) {
+            untilNanos = Math.min(untilNanos, wakeUps().nextNanos());
+        }
+        if (turn.joinNanos() > now) {
+            untilNanos = Math.min(untilNanos, turn.joinNanos());
+        }
         if (timeouts != null && (waiters.size() > 1 || !failsWithItsCommand(waiters.first()))) {
             untilNanos = Math.min(untilNanos, timeouts.dueNanos());
         }
@@ -431,6 +470,7 @@ final class LockEntry {
         holder = lease;
         held = true;
         wakeUps().acquired(now);
+        turn.acquired(now, steps);
         waiters.remove(waiter);
         steps.then(() -> waiter.granted(lease));
         waiters.takeAwaiting().forEach(other -> fruitless(other, now));
@@ -438,6 +478,9 @@ final class LockEntry {
 
     private void busy(Waiter asked, @Nullable Duration holderRemaining, long now) {
         held = holder != null;
+        if (!held) {
+            turn.heldElsewhere();
+        }
         wakeUps().busy(now, holderRemaining, held, asked.options().retryDelay());
         if (waiters.contains(asked) && !waiters.isAwaiting(asked)) {
             steps.then(asked.busy(true)); // the attempt was an additional one, and its schedule goes on

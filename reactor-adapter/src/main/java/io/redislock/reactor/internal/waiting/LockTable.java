@@ -36,6 +36,7 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
     private final Map<String, LockEntry> entries = new ConcurrentHashMap<>();
     private final Closing closing;
     private final PendingCalls pending;
+    private final ProcessQueues queues;
 
     public LockTable(LockStore store, LeaseClock clock, Closing closing, PendingCalls pending) {
         this.pending = pending;
@@ -43,6 +44,7 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
         this.store = store;
         this.clock = clock;
         this.originNanos = clock.nanoTime();
+        this.queues = new ProcessQueues(store, closing, this::now);
     }
 
     /** Monotonic nanoseconds since this was made, so that they can be compared as numbers. */
@@ -56,6 +58,10 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
     }
 
     // ---- callers and holders --------------------------------------------------------------------------------------
+
+    ProcessQueues queues() {
+        return queues;
+    }
 
     PendingCalls pending() {
         return pending;
@@ -155,6 +161,12 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
         LockEntry entry = entries.get(keyOnTheWire);
         if (entry != null) {
             entry.changed();
+            return;
+        }
+        String lock = ProcessQueues.lockOf(keyOnTheWire);
+        LockEntry queued = lock == null ? null : entries.get(lock);
+        if (queued != null) {
+            queued.queueChanged();
         }
     }
 

@@ -146,13 +146,17 @@ final class WaitQueue {
         return waiter.dueNanos == WITH_THE_ANSWER;
     }
 
+    boolean isAnyAwaiting() {
+        return !byDueTime.isEmpty() && isAwaiting(byDueTime.last());
+    }
+
     /** Takes the waiters that await an answer out of the schedule. */
     Collection<Waiter> takeAwaiting() {
         if (byDueTime.isEmpty()) {
             return Collections.emptyList(); // mostly: the one waiter has got the lock
         }
         Deque<Waiter> awaiting = new ArrayDeque<>();
-        while (!byDueTime.isEmpty() && isAwaiting(byDueTime.last())) {
+        while (isAnyAwaiting()) {
             awaiting.addFirst(byDueTime.pollLast());
         }
         return awaiting;

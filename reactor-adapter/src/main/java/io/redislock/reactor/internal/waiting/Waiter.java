@@ -151,6 +151,10 @@ public final class Waiter extends Mono<HeldLease> {
         return endNanos;
     }
 
+    boolean hasRetried() {
+        return retries > 0;
+    }
+
     boolean retriesWithoutEnd() {
         return options.maxRetries() == Long.MAX_VALUE;
     }

@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <pre>
  *   released here ---------- at once, behind the release; or after a pause, when other processes have their turn
- *   changed ---------------- at once; or a little later, see {@link ChangePace} and {@link ProcessFairness}
+ *   changed ---------------- at once; or a little later, see {@link ChangePace}
  *   changed meanwhile ------ when the attempt in flight is answered
  *   holder's lease over ---- a millisecond later
  * </pre>
@@ -31,8 +31,6 @@ final class WakeUps {
     private Reason askedFor = Reason.SCHEDULE;
     private long askedNanos;
     private boolean changedMeanwhile;
-    /** When the first change since the last attempt was reported. */
-    private long changedNanos = LockTable.NEVER;
     private long roundTripNanos;
     private long holderEndNanos = LockTable.NEVER;
     private @Nullable ChangePace pace;
@@ -66,7 +64,6 @@ final class WakeUps {
     void asked(long now) {
         askedNanos = now;
         changedMeanwhile = false;
-        changedNanos = LockTable.NEVER;
         if (isPausing(now)) {
             askedFor = Reason.SCHEDULE; // the last attempt of a waiter; the pause goes on
         } else {
@@ -77,9 +74,7 @@ final class WakeUps {
 
     /** This process has got the lock. */
     void acquired(long now) {
-        if (fairness != null && askedFor == Reason.RELEASE) {
-            fairness.handedOn(now);
-        } else if (fairness != null) {
+        if (fairness != null && askedFor != Reason.RELEASE) {
             fairness.acquired(now, askedFor == Reason.PAUSE_IS_OVER);
         }
         holderEndNanos = LockTable.NEVER;
@@ -100,9 +95,9 @@ final class WakeUps {
         if (pace == null) {
             pace = new ChangePace(retryDelay);
         }
-        boolean another = pace.busy(now, holderEndNanos, askedFor == Reason.CHANGE);
-        if (fairness != null && !heldHere) {
-            fairness.heldElsewhere(another);
+        pace.busy(now, holderEndNanos, askedFor == Reason.CHANGE);
+        if (fairness != null && !heldHere && askedFor == Reason.PAUSE_IS_OVER) {
+            fairness.pauseWasUsed();
         }
         if (isPausing(now)) {
             return;
@@ -124,14 +119,14 @@ final class WakeUps {
     }
 
     /** This process has just sent its release. */
-    void released(long now, boolean asking) {
+    void released(long now, boolean asking, boolean hasQueue) {
         if (asking) {
             changedMeanwhile = true;
         } else if (!isPausing(now)) {
             if (fairness == null) {
-                fairness = new ProcessFairness(now);
+                fairness = new ProcessFairness(now, hasQueue);
             }
-            if (fairness.mayGoOn(now)) {
+            if (fairness.mayGoOn(now, hasQueue)) {
                 next(now, Reason.RELEASE);
             } else {
                 next(now + ProcessFairness.pauseNanos(roundTripNanos), Reason.PAUSE_IS_OVER);
@@ -146,14 +141,14 @@ final class WakeUps {
         }
     }
 
+    /** Other processes in the queue come first, which makes a pause needless. */
+    void queued(long now) {
+        next(now, Reason.SCHEDULE);
+    }
+
     private void planAfterChange(long now) {
-        if (changedNanos == LockTable.NEVER) {
-            changedNanos = now; // so that further changes do not prolong the wait
-        }
         long gap = pace == null ? 0 : pace.gapLeft(now);
-        long givesWayUntil = changedNanos
-                + (fairness == null ? 0 : fairness.giveWayNanos(changedNanos, roundTripNanos));
-        next(Math.min(pastHoldersEnd(), Math.max(now + gap, givesWayUntil)), Reason.CHANGE);
+        next(Math.min(pastHoldersEnd(), now + gap), Reason.CHANGE);
     }
 
     private long pastHoldersEnd() {

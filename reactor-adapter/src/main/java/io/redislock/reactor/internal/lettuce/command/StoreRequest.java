@@ -55,6 +55,17 @@ public abstract class StoreRequest<R> {
         return new Plain<>(CommandType.GET, key, ValueIfPresent::new, () -> args().addKey(key));
     }
 
+    /** SET .. GET, which Redis knows since 6.2. */
+    public static StoreRequest<Optional<String>> swap(String key, String value, String expiryMillis) {
+        return new Plain<>(CommandType.SET, key, ValueIfPresent::new,
+                () -> args().addKey(key).addValue(value).add("GET").add("PX").add(expiryMillis));
+    }
+
+    public static StoreRequest<Long> expire(String key, String expiryMillis) {
+        return new Plain<>(CommandType.PEXPIRE, key, () -> new IntegerOutput<>(StringCodec.UTF8),
+                () -> args().addKey(key).add(expiryMillis));
+    }
+
     /** Asks for an answer only. */
     public static StoreRequest<String> ping() {
         return new Plain<>(CommandType.PING, NO_KEY, () -> new StatusOutput<>(StringCodec.UTF8), StoreRequest::args);

@@ -10,6 +10,7 @@ import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.QueueStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Window;
 import java.time.Duration;
@@ -97,6 +98,13 @@ public final class QuorumLockStore implements LockStore {
                 .toList();
         return away.size() < quorum.majority() ? null : StoreFailure.withoutEffect(
                 away.size() + " of " + quorum.servers() + " servers are away: " + away.get(0).getMessage(), null);
+    }
+
+    /** On the first server that can keep it. */
+    @Override
+    public @Nullable QueueStore queue(String keyOnTheWire) {
+        return members.stream().map(member -> member.store().queue(keyOnTheWire)).filter(Objects::nonNull)
+                .findFirst().orElse(null);
     }
 
     @Override

@@ -1,0 +1,46 @@
+package io.redislock.reactor.internal.lettuce;
+
+import io.redislock.internal.protocol.LockScript;
+import io.redislock.internal.protocol.OwnedReply;
+import io.redislock.reactor.internal.lettuce.command.StoreRequest;
+import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.StoreCall;
+import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.QueueStore;
+import io.redislock.reactor.internal.store.StoreFailure;
+import java.util.Optional;
+import reactor.core.publisher.Mono;
+
+/** Uses only commands that locks need anyway, each on one key. */
+record LettuceQueueStore(Connections connections) implements QueueStore {
+
+    private static final String LIFE_MILLIS = Long.toString(LIFE.toMillis());
+
+    @Override
+    public Mono<Answer<Optional<String>>> swap(String key, String value) {
+        return call(StoreRequest.swap(key, value, LIFE_MILLIS));
+    }
+
+    @Override
+    public Mono<Answer<Optional<String>>> read(String key) {
+        return call(StoreRequest.get(key));
+    }
+
+    @Override
+    public Mono<?> keep(String key) {
+        return call(StoreRequest.expire(key, LIFE_MILLIS));
+    }
+
+    @Override
+    public Mono<?> replace(String key, String expected, String value) {
+        return call(StoreRequest.script(LockScript.RELEASE, key, new String[] {expected}))
+                .filter(answer -> OwnedReply.parse(answer.reply()) == OwnedReply.DONE)
+                .flatMap(deleted -> call(StoreRequest.script(LockScript.TAKE, key, new String[] {value, LIFE_MILLIS})));
+    }
+
+    private <R> Mono<Answer<R>> call(StoreRequest<R> request) {
+        StoreFailure unreachable = connections.to(request.key()).unreachable();
+        return unreachable == null ? new StoreCall<>(connections, request, reply -> reply, LIFE)
+                : Mono.error(unreachable);
+    }
+}

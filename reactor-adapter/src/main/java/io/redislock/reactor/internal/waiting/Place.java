@@ -1,0 +1,205 @@
+package io.redislock.reactor.internal.waiting;
+
+import io.redislock.reactor.internal.store.QueueStore;
+import java.time.Duration;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+import reactor.core.publisher.Mono;
+
+/**
+ * The place of this process in the queue for one key: a CLH queue, in which each waits for its predecessor only. It is
+ * advisory. Whatever goes wrong makes this process first, which costs order and never exclusion.
+ *
+ * <pre>
+ *   tail                the id of the last to join
+ *   node: "waiting"     renewed while its process waits
+ *   node: "passed"      it was first, and has the lock or has given up: its successor is first
+ *   node: an id         it has given up: its successor waits for that one
+ *   no node             its process is dead: its successor is first
+ * </pre>
+ *
+ * <p>A node that has passed is not deleted, because Redis would track its successor's read of the absent key for ever.
+ * Commands and callbacks run outside the monitor.
+ */
+final class Place {
+
+    enum State { JOINING, BEHIND, FIRST }
+
+    private static final String WAITING = "waiting";
+    private static final String PASSED = "passed";
+    private static final Duration UPKEEP = Duration.ofSeconds(1);
+    /** Redis reports an expiry late. Longer than the upkeep, and twice this is just longer than a node lives. */
+    private static final Duration REREAD = Duration.ofMillis(1250);
+    /** Within one upkeep. A server whose tracking table overflows reports a change after every read. */
+    private static final int PROMPT_READS = 8;
+    private static final Duration PACED_READ = Duration.ofMillis(100);
+    private static final int MOST_HOPS = 256;
+
+    private final ProcessQueues queues;
+    private final QueueStore store;
+    private final String key;
+    private final String id;
+    private final Runnable onRival;
+    private final Runnable onChange;
+    private final Disposable.Swap upkeep = Disposables.swap();
+    private final Disposable.Swap reread = Disposables.swap();
+
+    private volatile State state = State.JOINING;
+    private @Nullable String predecessor;
+    private boolean joined;
+    private boolean left;
+    private boolean reading;
+    private boolean changedMeanwhile;
+    private int fruitlessReads;
+    private int hops;
+
+    /**
+     * @param onRival called when another process was the last to join, even if this place is left by then
+     * @param onChange called when the state has changed
+     */
+    Place(ProcessQueues queues, QueueStore store, String key, String id, Runnable onRival, Runnable onChange) {
+        this.onRival = onRival;
+        this.queues = queues;
+        this.store = store;
+        this.key = key;
+        this.id = id;
+        this.onChange = onChange;
+    }
+
+    State state() {
+        return state;
+    }
+
+    void join() {
+        // A copy that was sent again may find this process or its successor, which would make a cycle.
+        Mono.zipDelayError(store.swap(ProcessQueues.node(key, id), WAITING), store.swap(ProcessQueues.tail(key), id))
+                .map(both -> both.getT2().reply().filter(last -> !both.getT2().resent()))
+                .doOnError(queues::failed)
+                .onErrorReturn(Optional.empty())
+                .subscribe(last -> joined(last.orElse(null)));
+    }
+
+    private void joined(@Nullable String last) {
+        if (last != null && queues.isForeign(last)) {
+            onRival.run();
+        }
+        boolean leaves;
+        synchronized (this) {
+            joined = true;
+            predecessor = last;
+            leaves = left;
+        }
+        if (leaves) {
+            vacate(last);
+            return;
+        }
+        schedule(upkeep, this::keep, UPKEEP);
+        if (last == null) {
+            become(State.FIRST);
+        } else {
+            read();
+        }
+    }
+
+    private void keep() {
+        synchronized (this) {
+            fruitlessReads = 0;
+        }
+        schedule(upkeep, this::keep, UPKEEP);
+        Mono.whenDelayError(store.keep(ProcessQueues.node(key, id)), store.keep(ProcessQueues.tail(key)))
+                .subscribe(null, this::failed);
+    }
+
+    /** The predecessor's node has changed, or may have. */
+    void changed() {
+        synchronized (this) {
+            if (fruitlessReads >= PROMPT_READS) {
+                return; // it is polled
+            }
+        }
+        read();
+    }
+
+    private void read() {
+        String watched;
+        synchronized (this) {
+            watched = predecessor;
+            changedMeanwhile = reading;
+            if (watched == null || reading || left) {
+                return;
+            }
+            reading = true;
+        }
+        store.read(ProcessQueues.node(key, watched)).subscribe(node -> seen(node.reply().orElse(PASSED)), this::failed);
+    }
+
+    private void seen(String node) {
+        boolean waits = node.equals(WAITING);
+        boolean first;
+        boolean again;
+        synchronized (this) {
+            reading = false;
+            hops = waits ? 0 : hops + 1;
+            first = predecessor == null || node.equals(PASSED) || node.equals(id) || hops > MOST_HOPS;
+            again = !waits || changedMeanwhile && fruitlessReads < PROMPT_READS;
+            if (waits) {
+                schedule(reread, this::read, ++fruitlessReads < PROMPT_READS ? REREAD : PACED_READ);
+            } else {
+                predecessor = first ? null : node;
+            }
+        }
+        if (first || waits) {
+            become(first ? State.FIRST : State.BEHIND);
+        }
+        if (again) {
+            read();
+        }
+    }
+
+    private void failed(Throwable failure) {
+        queues.failed(failure);
+        become(State.FIRST);
+    }
+
+    private void become(State next) {
+        synchronized (this) {
+            if (left || state == next || state == State.FIRST) {
+                return;
+            }
+            state = next;
+            if (next == State.FIRST) {
+                predecessor = null;
+            }
+        }
+        onChange.run();
+    }
+
+    /** Lets the successor move up. To be called once. */
+    void leave() {
+        String ahead;
+        synchronized (this) {
+            left = true;
+            ahead = predecessor;
+            if (!joined) {
+                return; // when the predecessor is known
+            }
+        }
+        vacate(ahead);
+    }
+
+    private void vacate(@Nullable String ahead) {
+        upkeep.dispose();
+        reread.dispose();
+        // The tail must not name a node that expires while others wait: the next to join would be first.
+        Mono.whenDelayError(store.swap(ProcessQueues.node(key, id), ahead == null ? PASSED : ahead),
+                        ahead == null ? Mono.empty() : store.replace(ProcessQueues.tail(key), id, ahead))
+                .doOnTerminate(queues::left)
+                .subscribe(null, queues::failed);
+    }
+
+    private static void schedule(Disposable.Swap timer, Runnable task, Duration in) {
+        timer.update(Mono.delay(in).subscribe(tick -> task.run(), shutDown -> { }));
+    }
+}

@@ -1,0 +1,89 @@
+package io.redislock.reactor.internal.waiting;
+
+import io.redislock.reactor.internal.holding.Closing;
+import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.QueueStore;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Random;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import reactor.core.publisher.Mono;
+import reactor.test.scheduler.VirtualTimeScheduler;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+/** Places that join and leave at random, on keys in memory whose replies and notifications come late. */
+class PlacePropertyTest implements QueueStore {
+
+    private final Map<String, String> keys = new HashMap<>();
+    private final List<Runnable> underWay = new ArrayList<>();
+    private final List<Place> waiting = new ArrayList<>();
+    private final VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
+
+    @AfterEach
+    void reset() {
+        VirtualTimeScheduler.reset();
+    }
+
+    @Test
+    void exactlyTheEarliestBecomesFirst() {
+        Random random = new Random(1);
+        ProcessQueues queues = new ProcessQueues(null, new Closing(), () -> 0);
+        for (int step = 0; step < 20_000; step++) {
+            int event = random.nextInt(12);
+            if (event == 0 && waiting.size() < 8) {
+                Place place = new Place(queues, this, "k", "p" + step, () -> { }, () -> { });
+                waiting.add(place);
+                place.join();
+            } else if (event == 1 && !waiting.isEmpty()) {
+                waiting.remove(random.nextInt(waiting.size())).leave();
+            } else if (!underWay.isEmpty()) {
+                underWay.remove(random.nextInt(underWay.size())).run();
+            }
+
+            assertThat(waiting.stream().skip(1)).noneMatch(place -> place.state() == Place.State.FIRST);
+            if (step % 100 == 0) {
+                deliverAll();
+                time.advanceTimeBy(Duration.ofMillis(100));
+                deliverAll();
+                assertThat(waiting.stream().limit(1)).allMatch(place -> place.state() == Place.State.FIRST);
+            }
+        }
+    }
+
+    private void deliverAll() {
+        while (!underWay.isEmpty()) {
+            underWay.remove(0).run();
+        }
+    }
+
+    @Override
+    public Mono<Answer<Optional<String>>> swap(String key, String value) {
+        underWay.add(() -> waiting.forEach(Place::changed));
+        return late(keys.put(key, value));
+    }
+
+    @Override
+    public Mono<Answer<Optional<String>>> read(String key) {
+        return late(keys.get(key));
+    }
+
+    @Override
+    public Mono<?> keep(String key) {
+        return Mono.empty();
+    }
+
+    @Override
+    public Mono<?> replace(String key, String expected, String value) {
+        return Mono.just(keys.replace(key, expected, value));
+    }
+
+    private Mono<Answer<Optional<String>>> late(String reply) {
+        return Mono.create(sink -> underWay.add(() -> sink.success(new Answer<>(Optional.ofNullable(reply), false))));
+    }
+}
