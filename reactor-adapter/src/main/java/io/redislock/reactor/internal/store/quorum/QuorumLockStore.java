@@ -185,8 +185,15 @@ public final class QuorumLockStore implements LockStore {
     /** Without a majority, the key is released where it was certainly taken: callers may share the value. */
     @Override
     public Mono<Answer<TakeReply>> take(LockKey key, String value, Duration expiry, Duration timeout) {
-        return Votes.<TakeReply>of(members, member -> member.write(key, value, timeout,
-                        store -> store.take(key, value, expiry, timeout)),
+        return take(members, key, value, expiry, timeout);
+    }
+
+    /** A split vote is repeated only among those that have answered: on the others, its release is still to come. */
+    private Mono<Answer<TakeReply>> take(List<QuorumMember> among, LockKey key, String value, Duration expiry,
+            Duration timeout) {
+        return Votes.<TakeReply>of(members, member -> among.contains(member)
+                        ? member.write(key, value, timeout, store -> store.take(key, value, expiry, timeout))
+                        : Mono.error(StoreFailure.withoutEffect("a server did not answer the last attempt", null)),
                 votes -> untilWon(votes, TakeReply.TAKEN::equals, timeout)).flatMap(votes -> {
                     if (votes.isMajority(TakeReply.TAKEN::equals)) {
                         return votes.answer(TakeReply.TAKEN);
@@ -197,8 +204,9 @@ public final class QuorumLockStore implements LockStore {
                             failure -> failure.lateReply().map(late -> late.reply() == TakeReply.TAKEN), key, value,
                             timeout).flatMap(free -> {
                                 Duration left = timeout.minus(votes.age());
-                                return free && votes.isSettled() && left.compareTo(votes.age()) > 0
-                                        ? take(key, value, expiry, left) : votes.answer(busy);
+                                return free && !votes.isResent() && left.compareTo(votes.age()) > 0
+                                        ? take(votes.saying(any -> true), key, value, expiry, left)
+                                        : votes.answer(busy);
                             });
                 });
     }

@@ -25,7 +25,7 @@ final class QuorumMember {
 
     /** About half a minute, the default expiry. */
     private static final Retry UNTIL_RELEASED = Retry.backoff(8, Duration.ofMillis(100));
-    /** Enough for the locks that are held when the server goes away. It never gets those that are acquired after that. */
+    /** Enough for the locks that are held when the server goes away. It never gets those acquired after that. */
     static final int MOST_RELEASING = 10_000;
     private static final Duration CLOSING_WAITS = Duration.ofSeconds(1);
 
@@ -98,7 +98,7 @@ final class QuorumMember {
                 && other.store.unreachable(key, Duration.ZERO) == null).count() > all.size() / 2;
     }
 
-    private static Mono<Void> mayRunUntil(Throwable failure) {
+    static Mono<Void> mayRunUntil(Throwable failure) {
         return failure instanceof StoreFailure known && known.outcomeUnknown() ? known.over() : Mono.empty();
     }
 

@@ -15,6 +15,7 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.BaseSubscriber;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.MonoSink;
 import reactor.core.publisher.Sinks;
@@ -141,15 +142,14 @@ final class Votes<T> {
                 .map(vote -> vote.member).toList();
     }
 
-    /** Whether no command, or copy of one, may still run. */
-    boolean isSettled() {
-        return open() == 0 && answers.stream().noneMatch(Answer::resent) && !isFailure(StoreFailure::outcomeUnknown);
+    /** Whether a copy of a command that was answered may still run. */
+    boolean isResent() {
+        return answers.stream().anyMatch(Answer::resent);
     }
 
     /** Answers this, unless a majority has failed. */
     <R> Mono<Answer<R>> answer(R reply) {
-        return hasFailed() ? fail()
-                : Mono.just(new Answer<>(reply, answers.stream().anyMatch(Answer::resent)));
+        return hasFailed() ? fail() : Mono.just(new Answer<>(reply, isResent()));
     }
 
     /** Fails, because the members that have failed could have changed the result. */
@@ -163,13 +163,19 @@ final class Votes<T> {
                     + first.getMessage();
             boolean mayHaveRun = failures.size() < quorum.servers() || isFailure(StoreFailure::outcomeUnknown);
             if (isFailure(StoreFailure::isTimeout)) {
-                // Already over: a member cleans up in the right order.
                 return StoreFailure.timedOut(message, first.getCause(), mayHaveRun,
-                        mayHaveRun ? Mono.empty() : Mono.never(), Mono.empty());
+                        mayHaveRun ? overOnAMajority() : Mono.never(), Mono.empty());
             }
             return mayHaveRun ? StoreFailure.outcomeUnknown(message, first.getCause())
                     : StoreFailure.withoutEffect(message, first.getCause());
         });
+    }
+
+    /** The others may be away for good. Each member cleans up in the right order by itself. */
+    private Mono<Void> overOnAMajority() {
+        return Flux.fromIterable(all)
+                .flatMap(vote -> vote.reply.asMono().then().onErrorResume(QuorumMember::mayRunUntil).thenReturn(vote))
+                .take(quorum.majority()).then();
     }
 
     private boolean isFailure(Predicate<StoreFailure> which) {

@@ -79,6 +79,37 @@ class QuorumMinorityTest {
         assertThat(failure).hasMessageContaining("2 of 3");
     }
 
+    /** Until then it keeps its place in the window, and no copy is sent. */
+    @Test
+    void commandThatTimedOutIsOverWhenAMajorityHasRunIt() {
+        servers.forEach(server -> server.faults(Fault.LATE));
+        var over = catchThrowableOfType(StoreFailure.class, () -> acquire(IMPATIENT)).over().toFuture();
+
+        first.runLate();
+        assertThat(over).isNotDone();
+
+        second.runLate();
+        assertThat(over).succeedsWithin(Await.PATIENCE);
+    }
+
+    @Test
+    void splitTakeIsRepeatedWithoutTheSilentServer() {
+        VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
+        try {
+            first.put("key", "another", LONG);
+            third.faults(Fault.LATE, Fault.LATE, Fault.LATE);
+            var reply = quorum.take(KEY, "value", LONG, PATIENT).map(Answer::reply).toFuture();
+            first.delete("key");
+
+            time.advanceTimeBy(PATIENT.dividedBy(2));
+
+            assertThat(reply).isCompletedWithValue(TakeReply.TAKEN);
+            assertThat(third.commands()).as("the first take, and a query").isEqualTo(2);
+        } finally {
+            VirtualTimeScheduler.reset();
+        }
+    }
+
     @Test
     void majorityKnownToBeAwayIsUnreachable() {
         first.unreachable(true);
