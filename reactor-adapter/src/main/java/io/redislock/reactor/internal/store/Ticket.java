@@ -10,10 +10,11 @@ import reactor.core.publisher.Mono;
 public abstract class Ticket extends Deadline {
 
     final Duration timeout;
-    /** This field and the next three are guarded by the window. */
+    /** This field and the next four are guarded by the window. */
     @Nullable Ticket ahead;
     @Nullable Ticket behind;
     long sinceNanos;
+    boolean urgent;
     boolean inFlight;
     private volatile @Nullable Window window;
 
@@ -32,7 +33,7 @@ public abstract class Ticket extends Deadline {
      * Sends the command now or later.
      *
      * @param through {@code null} for a store without a window
-     * @param urgent whether it goes ahead of those that wait
+     * @param urgent whether it joins a second, usually short queue, which gets every other free place
      */
     public final void enter(@Nullable Window through, boolean urgent) {
         window = through;

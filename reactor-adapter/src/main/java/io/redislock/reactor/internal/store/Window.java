@@ -27,8 +27,9 @@ public final class Window {
     private final LongSupplier nanoTime;
     private final Deadlines deadlines;
     private final WindowSize size;
-    private @Nullable Ticket first;
-    private @Nullable Ticket last;
+    private final TicketQueue ordinaryQueue = new TicketQueue();
+    private final TicketQueue urgentQueue = new TicketQueue();
+    private boolean lastWasUrgent;
     /** The command in flight that has filled the window. */
     private @Nullable Ticket filling;
     private int inFlight;
@@ -43,41 +44,34 @@ public final class Window {
     /** Returns whether the command may be sent now. Otherwise it waits. */
     synchronized boolean enter(Ticket ticket, boolean urgent) {
         long now = nanoTime.getAsLong();
-        if (first == null && inFlight < size.limit()) {
+        if (first() == null && inFlight < size.limit()) {
             admit(ticket, now);
             return true;
         }
         deadlines.set(ticket, ticket.timeout);
         ticket.sinceNanos = now;
-        Ticket ahead = urgent ? null : last;
-        link(ticket, urgent ? first : null);
-        link(ahead, ticket);
+        ticket.urgent = urgent;
+        queue(urgent).add(ticket);
         return false;
     }
 
     /** Returns false when the ticket was not waiting. */
     synchronized boolean remove(Ticket ticket) {
-        if (ticket.ahead == null && ticket != first) {
+        if (!queue(ticket.urgent).remove(ticket)) {
             return false;
         }
-        link(ticket.ahead, ticket.behind);
-        ticket.ahead = null;
-        ticket.behind = null;
         ticket.unset();
         return true;
     }
 
-    private void link(@Nullable Ticket ahead, @Nullable Ticket behind) {
-        if (ahead == null) {
-            first = behind;
-        } else {
-            ahead.behind = behind;
-        }
-        if (behind == null) {
-            last = ahead;
-        } else {
-            behind.ahead = ahead;
-        }
+    private TicketQueue queue(boolean urgent) {
+        return urgent ? urgentQueue : ordinaryQueue;
+    }
+
+    /** The two queues take turns, so that neither starves the other. */
+    private @Nullable Ticket first() {
+        Ticket inTurn = queue(!lastWasUrgent).first();
+        return inTurn != null ? inTurn : queue(lastWasUrgent).first();
     }
 
     private void admit(Ticket ticket, long now) {
@@ -103,7 +97,7 @@ public final class Window {
             if (ticket == filling) {
                 filling = null;
             }
-            if (first == null || draining) { // commands that fail at once would nest, one for each ticket
+            if (first() == null || draining) { // commands that fail at once would nest, one for each ticket
                 return;
             }
             draining = true;
@@ -114,7 +108,7 @@ public final class Window {
     }
 
     private synchronized @Nullable Runnable nextStep() {
-        Ticket next = first;
+        Ticket next = first();
         if (next == null || inFlight >= size.limit()) {
             draining = false;
             return null;
@@ -127,6 +121,7 @@ public final class Window {
             return next::turnAway;
         }
         admit(next, now);
+        lastWasUrgent = next.urgent;
         Duration left = next.timeout.minusNanos(waited - waited % Math.max(1, timeout / TIMEOUT_PARTS));
         return () -> next.send(left);
     }

@@ -57,7 +57,9 @@ final class WindowSize {
         if (filled) {
             previousNanos = latestNanos;
             latestNanos = latencyNanos;
-            double target = Math.min(timeoutNanos / 2, 2 * roundTripNanos + Math.min(DELAY_NANOS, timeoutNanos / 8));
+            // Never less than a round trip, which no smaller window would shorten.
+            long spare = Math.max(timeoutNanos / 2 - roundTripNanos, Math.max(0, timeoutNanos - roundTripNanos) / 4);
+            double target = roundTripNanos + Math.min(spare, roundTripNanos + Math.min(DELAY_NANOS, timeoutNanos / 8));
             double step = Math.max(1 / LARGEST_STEP, Math.min(LARGEST_STEP, target / Math.max(1, latencyNanos)));
             limit = (int) Math.max(SMALLEST, Math.min(LARGEST, limit * step));
         }

@@ -55,6 +55,44 @@ class WindowTest {
     }
 
     @Test
+    void roundTripOfMoreThanHalfTheTimeoutIsNotTakenForOverload() {
+        roundTripNanos = SECOND * 12 / 10;
+
+        arrive(600, 30);
+
+        assertThat(inTime).isGreaterThan(600 * 30 * 95 / 100);
+    }
+
+    /** Served in turn, each of these callers waits for a second at most. */
+    @ParameterizedTest
+    @ValueSource(ints = {0, 100})
+    void urgentCallersThatLoopStarveNobody(int ordinary) {
+        serviceNanos = SECOND / 1000;
+        for (int i = 0; i < 700 + ordinary; i++) {
+            loop(i >= ordinary);
+        }
+
+        time.advanceTimeBy(Duration.ofSeconds(10));
+
+        assertThat(notSent + late).isZero();
+        assertThat(inTime).isGreaterThan(9000);
+    }
+
+    @Test
+    void urgentCallGetsThroughAnOverload() {
+        serviceNanos = SECOND / 1000;
+        for (int i = 0; i < 10_000; i++) {
+            new Call().enter(window, false);
+        }
+        Call urgent = new Call();
+        urgent.enter(window, true);
+
+        time.advanceTimeBy(Duration.ofMillis(2));
+
+        assertThat(urgent.inFlight).isTrue();
+    }
+
+    @Test
     void pauseShorterThanTheTimeoutTurnsNothingAway() {
         freeAtNanos = now() + SECOND * 19 / 10;
 
@@ -79,6 +117,12 @@ class WindowTest {
         assertThat(calls).allMatch(call -> call.outcomes == 1);
     }
 
+    private void loop(boolean urgent) {
+        Call call = new Call();
+        call.afterAnswer = () -> loop(urgent);
+        call.enter(window, urgent);
+    }
+
     private void arrive(int perSecond, int seconds) {
         for (int i = 0; i < perSecond * seconds; i++) {
             new Call().enter(window, false);
@@ -94,6 +138,7 @@ class WindowTest {
     private final class Call extends Ticket {
 
         private int outcomes;
+        private Runnable afterAnswer = () -> { };
 
         Call() {
             super(TIMEOUT);
@@ -109,7 +154,10 @@ class WindowTest {
             } else {
                 late++;
             }
-            time.schedule(this::leave, latency, TimeUnit.NANOSECONDS);
+            time.schedule(() -> {
+                leave();
+                afterAnswer.run();
+            }, latency, TimeUnit.NANOSECONDS);
         }
 
         @Override
