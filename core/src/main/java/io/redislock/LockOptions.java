@@ -40,8 +40,8 @@ public final class LockOptions {
     private final Duration holdAtLeast;
     private final boolean fenced;
     private final boolean finishOnCancel;
-    /** Cached, or each lock around work would keep a copy. A race only makes an equal one. */
-    private @Nullable LockOptions aroundWork;
+    /** Made once, or each lock around work would keep a copy. */
+    private final LockOptions aroundWork;
 
     private LockOptions(Draft draft) {
         this.name = draft.name;
@@ -56,6 +56,7 @@ public final class LockOptions {
         this.holdAtLeast = draft.holdAtLeast;
         this.fenced = draft.fenced;
         this.finishOnCancel = draft.finishOnCancel;
+        this.aroundWork = maxHold == null ? maxHold(LONGEST_WORK) : this;
     }
 
     /**
@@ -213,12 +214,7 @@ public final class LockOptions {
 
     /** {@return these options for a lock around work: renewed for an hour at most, if nothing was said about it} */
     public LockOptions aroundWork() {
-        LockOptions known = aroundWork;
-        if (known == null) {
-            known = maxHold == null ? maxHold(LONGEST_WORK) : this;
-            aroundWork = known;
-        }
-        return known;
+        return aroundWork;
     }
 
     private LockOptions maxHold(Duration longest) {

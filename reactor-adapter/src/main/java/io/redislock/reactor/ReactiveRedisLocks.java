@@ -528,9 +528,9 @@ public interface ReactiveRedisLocks {
         }
 
         /**
-         * How many calls may wait for a lock or for Redis at a time. Further acquisitions, and calls of {@link #take}
-         * and {@link #query}, fail at once with {@link io.redislock.LockUnavailableException}. Held locks do not count,
-         * and renewals and releases are never refused.
+         * How many calls may wait for a lock or for Redis at a time. Further acquisitions and calls of {@link #take}
+         * fail at once with {@link io.redislock.LockUnavailableException}; {@link #query} may exceed the limit by 64.
+         * Held locks do not count, and renewals and releases are never refused.
          *
          * @param maxPending positive; by default one for each 1.5 KB of the maximum heap, or two on keys that are
          *     already in use in this process

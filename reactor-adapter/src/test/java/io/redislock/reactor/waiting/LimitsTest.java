@@ -35,12 +35,13 @@ class LimitsTest {
         RedisLock holder = locks.acquire("k").block();
         CompletableFuture<RedisLock> waiter = locks.acquire("k").toFuture();
 
-        for (Mono<?> call : List.of(locks.acquire("b"), locks.take("b", "v", Await.PATIENCE), locks.query("b"))) {
+        for (Mono<?> call : List.of(locks.acquire("b"), locks.take("b", "v", Await.PATIENCE))) {
             assertThatThrownBy(call::block).isInstanceOf(LockUnavailableException.class)
                     .hasMessageContaining("maxPending is 1");
         }
 
-        assertThat(meters.get("redislock.refusals").counter().count()).isEqualTo(3);
+        assertThat(meters.get("redislock.refusals").counter().count()).isEqualTo(2);
+        assertThat(locks.query("k").block()).as("as a health check does").isNotNull();
         assertThat(holder.extend(Await.PATIENCE).block()).isTrue();
         assertThat(holder.release().block()).isTrue();
         assertThat(waiter).isCompleted();

@@ -1,7 +1,6 @@
 package io.redislock.examples.quickstart;
 
-import static org.assertj.core.api.Assertions.assertThat;
-
+import io.redislock.testsupport.Documentation;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -9,11 +8,11 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
-
-import io.redislock.testsupport.Documentation;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
+
+import static org.assertj.core.api.Assertions.assertThat;
 
 /**
  * The documentation shows compiled code only: each block of Java and Kotlin is in the examples or among tests, between
@@ -59,8 +58,9 @@ class DocumentedCodeTest {
         Path top = Documentation.topFolder();
         try (Stream<Path> examples = Files.walk(top.resolve("examples"));
                 Stream<Path> starter = Files.walk(top.resolve("spring-boot-starter"));
+                Stream<Path> adapter = Files.walk(top.resolve("reactor-adapter/src"));
                 Stream<Path> testLocks = Files.walk(top.resolve("test-locks"))) {
-            return Stream.concat(examples, Stream.concat(starter, testLocks))
+            return Stream.of(examples, starter, adapter, testLocks).flatMap(files -> files)
                     .filter(file -> file.toString().matches(".*/src/(main|test)/" + language + "/.*\\.(java|kt)"))
                     .flatMap(DocumentedCodeTest::snippetsIn)
                     .toList();

@@ -2,7 +2,6 @@ package io.redislock.examples.webflux;
 
 import java.time.Duration;
 import java.util.List;
-
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.data.redis.core.ReactiveStringRedisTemplate;
 import org.springframework.data.redis.core.ScanOptions;
@@ -33,6 +32,7 @@ final class LockKeys {
     /** Fails when Redis does not answer soon. */
     Mono<List<Key>> all() {
         return redis.scan(ScanOptions.scanOptions().match(prefix + "order:*").count(1_000).build())
+                .filter(key -> !key.contains(":redislock-queue-"))
                 .flatMap(this::look)
                 .collectList()
                 .timeout(PATIENCE);

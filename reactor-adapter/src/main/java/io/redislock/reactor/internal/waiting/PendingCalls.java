@@ -15,6 +15,8 @@ public final class PendingCalls {
     private static final int HEAP_PER_CALL = 1536;
     private static final int WHOLE = 2;
     private static final int HALF = 1;
+    /** Queries may exceed the limit by this many, so that waiters for a busy key do not fail a health check. */
+    static final int QUERY_RESERVE = 64;
 
     private final long limit;
     private final boolean followsHeap;
@@ -34,7 +36,11 @@ public final class PendingCalls {
 
     /** Counts a call until {@link #end} and returns {@code null}, or returns the error that refuses it. */
     @Nullable LockUnavailableException begin(LockKey key, LockOptions options, int weight) {
-        for (long before = count.get(); before < WHOLE * limit; before = count.get()) {
+        return begin(key, options, weight, 0);
+    }
+
+    @Nullable LockUnavailableException begin(LockKey key, LockOptions options, int weight, int reserve) {
+        for (long before = count.get(); before < WHOLE * (limit + reserve); before = count.get()) {
             if (count.compareAndSet(before, before + weight)) {
                 return null;
             }

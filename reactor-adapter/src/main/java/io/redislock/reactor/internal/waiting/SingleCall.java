@@ -26,13 +26,13 @@ public final class SingleCall<T> extends Ticket {
     }
 
     /** To be subscribed to once, at once, and never cancelled: use {@link #withdraw}. */
-    public Mono<T> run(LockTable table, LockKey key, boolean urgent) {
+    public Mono<T> run(LockTable table, LockKey key, boolean isQuery) {
         int weight = table.pending().weight(false);
-        Throwable refusal = table.pending().begin(key, options, weight);
+        Throwable refusal = table.pending().begin(key, options, weight, isQuery ? PendingCalls.QUERY_RESERVE : 0);
         if (refusal != null) {
             return Mono.error(refusal);
         }
-        enter(table.window(key), urgent);
+        enter(table.window(key), isQuery);
         return turn.asMono().flatMap(command)
                 .doOnSuccess(answer -> leave())
                 .doOnError(this::leave)
