@@ -118,6 +118,38 @@ class ProcessQueueTest {
         assertThat(overtakers).isLessThan(30);
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void processThatNobodyWaitsForAnyMoreRegainsAPlace(boolean ownNodeExpired) {
+        join(0);
+        // It was frozen for a while, or the process behind it has died.
+        REDIS.redis().del(ownNodeExpired ? tail.replace("tail", REDIS.redis().get(tail)) : tail, tail);
+
+        loseRacesUntilTheTailChanges();
+
+        join(1);
+        assertServed(0, 1);
+    }
+
+    @Test
+    void firstThatLosesRacesKeepsItsPosition() {
+        IntStream.range(0, 3).forEach(this::join);
+
+        loseRacesUntilTheTailChanges();
+
+        join(3);
+        assertServed(0, 1, 2, 3);
+        Await.until("no key is left", () -> REDIS.redis().keys(key + "*").isEmpty());
+    }
+
+    private void loseRacesUntilTheTailChanges() {
+        String before = REDIS.redis().get(tail);
+        Await.until("it has joined again", () -> {
+            REDIS.put(key, "the next holder", Duration.ofHours(1));
+            return !Objects.equals(before, REDIS.redis().get(tail));
+        });
+    }
+
     private void queueBehind(String node, Duration life) {
         REDIS.put(tail, "ahead", life);
         REDIS.put(tail.replace("tail", "ahead"), node, life);

@@ -480,6 +480,9 @@ final class LockEntry {
         held = holder != null;
         if (!held) {
             turn.heldElsewhere();
+            if (wakeUps().askedAfterChange()) {
+                turn.lostRace(table.queues(), key, now, steps);
+            }
         }
         wakeUps().busy(now, holderRemaining, held, asked.options().retryDelay());
         if (waiters.contains(asked) && !waiters.isAwaiting(asked)) {

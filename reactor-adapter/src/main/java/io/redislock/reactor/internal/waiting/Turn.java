@@ -21,9 +21,15 @@ final class Turn {
     private static final long MEMORY_NANOS = Duration.ofMillis(100).toNanos();
     /** How often a process that finds the lock free again and again looks whether others wait. */
     private static final long LOOK_NANOS = Duration.ofMillis(250).toNanos();
+    /** The first in the queue suspects that it is ignored after this many lost races, once rivals had time to look. */
+    private static final int MOST_LOST_RACES = 4;
 
     private final int keyHash;
     private @Nullable Place place;
+    /** See {@link #lostRace}. */
+    private @Nullable Place secondPlace;
+    private int lostRaces;
+    private long losingSinceNanos;
     /** Whether other processes are believed to want the lock. */
     private volatile boolean contended;
     /** Whether one was seen since the last run began. */
@@ -80,7 +86,39 @@ final class Turn {
         }
     }
 
+    /**
+     * The key has changed and is still held elsewhere. If that keeps happening to the first in the queue, the others
+     * may no longer be behind it: its node has expired, or its successor has died. So it takes a second place, at the
+     * back. It keeps the first, because a holder's renewals look the same.
+     */
+    void lostRace(ProcessQueues queues, String key, long now, Steps steps) {
+        if (place == null || place.state() != Place.State.FIRST) {
+            return;
+        }
+        if (lostRaces++ == 0) {
+            losingSinceNanos = now;
+        }
+        if (lostRaces < MOST_LOST_RACES || now - losingSinceNanos <= LOOK_NANOS) {
+            return;
+        }
+        Place atTheBack = queues.newPlace(key, () -> { }, () -> { });
+        if (atTheBack != null) {
+            steps.send(atTheBack::join);
+            leaveSecondPlace(steps);
+            secondPlace = atTheBack;
+        }
+    }
+
+    private void leaveSecondPlace(Steps steps) {
+        lostRaces = 0;
+        if (secondPlace != null) {
+            steps.send(secondPlace::leave);
+            secondPlace = null;
+        }
+    }
+
     void leave(Steps steps) {
+        leaveSecondPlace(steps);
         if (place != null) {
             steps.send(place::leave);
             place = null;

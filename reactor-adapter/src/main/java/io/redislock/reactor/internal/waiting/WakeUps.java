@@ -50,6 +50,11 @@ final class WakeUps {
         return nextReason == Reason.PAUSE_IS_OVER && now < nextNanos;
     }
 
+    /** Whether the last attempt was made because the key had changed. */
+    boolean askedAfterChange() {
+        return askedFor == Reason.CHANGE;
+    }
+
     /** How long ago the last attempt was made. */
     long sinceAskedNanos(long now) {
         return now - askedNanos;
