@@ -70,6 +70,18 @@ final class Calls {
         return Flux.range(0, CROWD).flatMap(caller -> withoutWork(key, options), CROWD).then();
     }
 
+    /** A call for the key that each process asks for again as soon as it has released it. Never fails. */
+    Mono<Void> contended() {
+        return Mono.defer(() -> {
+            String key = KEYS + "contended";
+            LockOptions options = LockOptions.defaults().expiry(SHORTEST_EXPIRY).waitAtMost(Duration.ofSeconds(10));
+            Recorder.Entry entry = recorder.begin(key, options.expiry());
+            Mono<Long> work = Mono.delay(Duration.ofMillis(20));
+            // The delay keeps a loop from spinning while calls fail at once.
+            return outcome(entry, Form.WITH_LOCK.call(locks, key, options, entry, lock -> work)).and(Mono.delay(LOOK));
+        });
+    }
+
     /** A call for a key that is most likely free, without a pause. Never fails. */
     Mono<Void> arrival() {
         return Mono.defer(() -> withoutWork(KEYS + "open:" + random().nextInt(COLD_KEYS), options(random())));

@@ -44,10 +44,12 @@ final class Checker {
     long longestWait;
     /** How long a free lock could be waited for at all: neither were there faults nor stood anybody still. */
     final long calm;
+    /** The most turns that one process had while another waited. */
+    final int mostTurns;
 
     /**
      * @param recovery for how long after a fault waiting callers prove nothing: at least the longest expiry, because a
-     *     command that comes late may leave a key
+     *     command that comes late may leave a key, and the 3 s for which a dead process may block the queue
      */
     Checker(History history, Duration recovery) {
         this.history = history;
@@ -67,6 +69,9 @@ final class Checker {
             keyIsGone(key, calls);
         });
         history.probes.values().forEach(probes -> violations.addAll(Outages.in(probes)));
+        Starvation starvation = new Starvation(history, notCalm);
+        violations.addAll(starvation.violations);
+        mostTurns = starvation.mostTurns;
     }
 
     /** The one with the fewest events. */

@@ -161,6 +161,49 @@ class CheckerTest {
     }
 
     @Test
+    void deadWaiterExcusesAFreeLockOnlyDuringTheRecovery() {
+        faults("0 fault 1 - 0 client dies", "1 over 1 - 0 client dies");
+        a("0 begun 1 k 1000 -", "3000 granted 1 k 4000 -", "3001 released 1 k 0 -");
+        assertThat(violations()).isEmpty();
+
+        a("3100 begun 2 k 1000 -", "4200 busy 2 k 0 -");
+        assertThat(violations()).containsExactly("A call waited 1100 ms for k, which was free");
+    }
+
+    @Test
+    void processStarvesUnlessOneOfItsCallersHasATurn() {
+        overtake(21, 100);
+        assertThat(violations()).containsExactly("A call for k starved while another process had 21 turns");
+
+        a("0 begun 2 k 1000 -", "1050 granted 2 k 2000 -", "1051 released 2 k 0 -");
+        assertThat(violations()).isEmpty();
+    }
+
+    @Test
+    void grantsInQuickSuccessionAreOneTurn() {
+        overtake(25, 2);
+
+        assertThat(checker().mostTurns).isOne();
+    }
+
+    @Test
+    void turnsDuringTheRecoveryDoNotCount() {
+        overtake(40, 100);
+        faults("0 fault 1 - 0 cut", "1 over 1 - 0 cut");
+
+        assertThat(checker().mostTurns).isEqualTo(10);
+    }
+
+    private void overtake(int times, int everyMillis) {
+        a("0 begun 1 k 1000 -", (times + 1) * everyMillis + " busy 1 k 0 -");
+        for (int call = 1; call <= times; call++) {
+            int at = call * everyMillis;
+            b(at + " begun " + call + " k 9000 -", at + " granted " + call + " k 9000 -",
+                    (at + 1) + " released " + call + " k 0 -");
+        }
+    }
+
+    @Test
     void keyIsGoneASecondAfterItsExpiry() {
         a("0 begun 1 k 1000 -", "1 granted 1 k 1000 -", "10 released 1 k 0 -");
         faults("1900 seen 0 k 1900 -");

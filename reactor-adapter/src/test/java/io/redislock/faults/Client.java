@@ -59,6 +59,7 @@ final class Client {
                     .takeWhile(tick -> !stopping).flatMap(tick -> calls.arrival(), Integer.MAX_VALUE);
             var callers = Flux.range(0, CALLERS)
                     .flatMap(caller -> calls.one().repeat(() -> !stopping), CALLERS)
+                    .mergeWith(calls.contended().repeat(() -> !stopping))
                     .mergeWith(openLoop).then().toFuture();
             obey(calls, redis.distance);
             stopping = true;

@@ -8,9 +8,9 @@ import java.util.stream.Collectors;
 /** What can be counted in a round, or in several. Times are in nanoseconds. */
 record Figures(long calls, long granted, long handedOn, long busy, long unavailable, long lost, long faults,
         long violations, long lostExclusions, long lostUpdates, long longestWait, long calm,
-        long workedAfterCancel, long controlScripts) {
+        long workedAfterCancel, long controlScripts, int mostTurns) {
 
-    static final Figures NONE = new Figures(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0);
+    static final Figures NONE = new Figures(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0);
 
     static Figures of(History history, Checker checker) {
         Map<Kind, Long> events = history.events.stream()
@@ -20,7 +20,8 @@ record Figures(long calls, long granted, long handedOn, long busy, long unavaila
                 history.faults.size(), checker.violations.size(), checker.lostExclusions, checker.lostUpdates,
                 checker.longestWait, checker.calm,
                 history.callsByKey.values().stream().flatMap(List::stream).filter(Call::workedAfterCancel).count(),
-                history.events.stream().filter(event -> event.kind() == Kind.CONTROL && event.succeeded()).count());
+                history.events.stream().filter(event -> event.kind() == Kind.CONTROL && event.succeeded()).count(),
+                checker.mostTurns);
     }
 
     private static long count(Map<Kind, Long> events, Kind kind) {
@@ -32,7 +33,8 @@ record Figures(long calls, long granted, long handedOn, long busy, long unavaila
                 unavailable + other.unavailable, lost + other.lost, faults + other.faults,
                 violations + other.violations, lostExclusions + other.lostExclusions, lostUpdates + other.lostUpdates,
                 Math.max(longestWait, other.longestWait), calm + other.calm,
-                workedAfterCancel + other.workedAfterCancel, controlScripts + other.controlScripts);
+                workedAfterCancel + other.workedAfterCancel, controlScripts + other.controlScripts,
+                Math.max(mostTurns, other.mostTurns));
     }
 
     @Override
@@ -40,8 +42,9 @@ record Figures(long calls, long granted, long handedOn, long busy, long unavaila
         return String.format("%d calls: %d granted, %d of them handed on, %d busy, %d unavailable, %d losses told; "
                         + "%d faults; %d violations; %d documented losses of exclusion; %d lost updates without fencing; "
                         + "longest wait for a free lock %s, in %d s without faults; "
+                        + "longest wait for a turn: %d turns of another process; "
                         + "%d calls worked on after a cancel; the control ran %d scripts",
                 calls, granted, handedOn, busy, unavailable, lost, faults, violations, lostExclusions, lostUpdates,
-                Checker.millis(longestWait), calm / 1_000_000_000, workedAfterCancel, controlScripts);
+                Checker.millis(longestWait), calm / 1_000_000_000, mostTurns, workedAfterCancel, controlScripts);
     }
 }

@@ -184,6 +184,33 @@ class MutantsTest {
                 () -> violations().stream().anyMatch(violation -> violation.contains("while plain Lettuce worked")));
     }
 
+    @Test
+    void locksWithoutAQueue() {
+        EmbeddedRedis server = opened(EmbeddedRedis.start("user default on nopass +@all ~" + KEY)); // no queue keys
+        FaultProxy distant = opened(FaultProxy.to(server));
+        distant.delayRequests(Duration.ofMillis(30));
+
+        contend("a", server.uri());
+        contend("b", server.uri());
+        Recorder starving = contend("c", distant.uri());
+
+        Await.until("the checker sees it", () -> {
+            starving.write(Kind.ALIVE, System.nanoTime());
+            return violations().stream().anyMatch(violation -> violation.contains("starved"));
+        });
+    }
+
+    private Recorder contend(String process, String uri) {
+        ReactiveRedisLocks locks = ReactiveRedisLocks.create(client(uri));
+        open.add(0, () -> locks.close().block(Await.PATIENCE));
+        Recorder recorder = opened(new Recorder(folder, process));
+        LockOptions options = LockOptions.defaults().expiry(LONG).waitAtMost(LONG).commandTimeout(Await.PATIENCE);
+        Disposable loop = Mono.defer(() -> Form.WITH_LOCK.call(locks, KEY, options, recorder.begin(KEY, LONG),
+                lock -> Mono.delay(Duration.ofMillis(50)))).repeat().subscribe();
+        open.add(0, loop::dispose);
+        return recorder;
+    }
+
     private List<String> violations() {
         return new Checker(History.read(folder), Duration.ZERO).violations.stream()
                 .map(Checker.Violation::what).toList();

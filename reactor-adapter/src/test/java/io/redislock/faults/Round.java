@@ -24,7 +24,7 @@ final class Round implements AutoCloseable {
     private static final int CLIENTS = 3;
     private static final int LONGEST_BURST = 4;
     private static final int SURGE = 2 * Redis.MAX_PENDING;
-    /** A command that comes late can leave a key for one expiry. */
+    /** A command that comes late can leave a key for one expiry, and a dead process can block a queue for 3 s. */
     static final Duration RECOVERY = Calls.LONGEST_EXPIRY.plusSeconds(1);
     private static final Duration CALM = RECOVERY.plusSeconds(3);
 
@@ -88,8 +88,14 @@ final class Round implements AutoCloseable {
                     }
                     clients.put(client, start(client == 0, uris));
                 }
+                clients.get(client).order(Client.Order.ROUND_TRIP, usualRoundTrip(client));
             }));
         }).toArray(CompletableFuture<?>[]::new)).join();
+    }
+
+    /** In milliseconds. One client is farther away, so that it loses each race for a lock. */
+    private static int usualRoundTrip(int client) {
+        return client == CLIENTS - 1 ? 15 : 0;
     }
 
     private boolean isMissing(int client) {
@@ -140,11 +146,12 @@ final class Round implements AutoCloseable {
 
     /** Lasts for enough round trips to connect, and then to show one of the {@link Outages}. */
     private void longRoundTrips(Random random) {
-        ClientProcess client = clients.get(random.nextInt(CLIENTS));
+        int index = random.nextInt(CLIENTS);
+        ClientProcess client = clients.get(index);
         Duration roundTrip = random.nextBoolean() ? Distance.LONGEST : Probes.CONTROL_PERIOD;
         client.order(Client.Order.MOVE_AWAY, (int) roundTrip.toMillis());
         Servers.pause(roundTrip.multipliedBy(20));
-        client.order(Client.Order.ROUND_TRIP, 0);
+        client.order(Client.Order.ROUND_TRIP, usualRoundTrip(index));
     }
 
     /** Records which keys there are, and when locks may have been lost because other servers have them. */
