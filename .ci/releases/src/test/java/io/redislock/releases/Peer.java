@@ -14,6 +14,8 @@ import io.redislock.LockOptions;
 import io.redislock.reactor.FencedWrites;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
@@ -29,6 +31,7 @@ final class Peer {
             .expiry(NEVER).commandTimeout(NEVER).waitAtMost(NEVER);
 
     private final Map<String, RedisLock> held = new ConcurrentHashMap<>();
+    private final Disposable.Swap contention = Disposables.swap();
     private final ReactiveRedisLocks locks;
     private final FencedWrites writes;
     private final RedisAsyncCommands<String, String> redis;
@@ -65,6 +68,8 @@ final class Peer {
             case "increment" -> Flux.range(0, Integer.parseInt(words[3]))
                     .flatMap(round -> locks.withLock(key, options(words[2]), lock -> increment(key)), 4)
                     .count();
+            case "contend" -> contend(key, Integer.parseInt(words[2]));
+            case "stop" -> Mono.just(contention.update(Disposables.disposed()));
             case "set" -> writes.set(key, words[2], Long.parseLong(words[3]));
             case "delete" -> writes.delete(key, Long.parseLong(words[2]));
             default -> throw new IllegalArgumentException("Unknown command: " + words[0]);
@@ -76,6 +81,14 @@ final class Peer {
             held.put(key, lock);
             return "acquired";
         }).defaultIfEmpty("busy");
+    }
+
+    /** Starts callers that increment in a loop until "stop". Answers when the first has had the lock. */
+    private Mono<String> contend(String key, int callers) {
+        return Mono.create(reply -> contention.update(Flux.range(0, callers)
+                .flatMap(caller -> locks.withLock(key, PATIENT, lock -> increment(key)).repeat())
+                .index().filter(done -> done.getT1() == 0)
+                .subscribe(first -> reply.success("contending"), reply::error)));
     }
 
     /** Loses updates unless the lock excludes others. */

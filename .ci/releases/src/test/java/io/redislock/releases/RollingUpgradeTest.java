@@ -12,12 +12,14 @@ import java.util.stream.Stream;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.api.sync.RedisCommands;
+import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.RedisServer;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -34,6 +36,7 @@ class RollingUpgradeTest {
     private static RedisClient client;
     private static RedisCommands<String, String> redis;
     private static PeerProcess current;
+    private static PeerProcess secondCurrent;
 
     private final String key = "app:" + UUID.randomUUID();
 
@@ -43,6 +46,7 @@ class RollingUpgradeTest {
         client = RedisClient.create(server.uri());
         String uri = "redis://locks:secret@" + server.host() + ":" + server.port();
         current = new PeerProcess(Version.current(), uri);
+        secondCurrent = new PeerProcess(new Version("current-2", Version.current().jars()), uri);
         PEERS.add(current);
         for (Version release : Version.releases()) {
             PEERS.add(new PeerProcess(release, uri));
@@ -53,6 +57,7 @@ class RollingUpgradeTest {
     @AfterAll
     static void stop() {
         PEERS.forEach(PeerProcess::stop);
+        secondCurrent.stop();
         client.close();
         server.close();
     }
@@ -82,6 +87,25 @@ class RollingUpgradeTest {
 
         assertThat(PEERS).map(PeerProcess::reply).containsOnly("100");
         assertThat(redis.get(key)).asInt().isEqualTo(100 * PEERS.size());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"1, 8", "2, 1", "2, 8"})
+    void releasedProcessGetsALockThatCurrentOnesWantContinuously(int processes, int callers) {
+        List<PeerProcess> rivals = List.of(current, secondCurrent).subList(0, processes);
+        try {
+            rivals.forEach(rival -> assertThat(rival.call("contend", key, callers)).isEqualTo("contending"));
+            for (PeerProcess release : PEERS.subList(1, PEERS.size())) {
+                for (String kind : KINDS) {
+                    assertThat(release.call("increment", key, kind, 1)).isEqualTo("1");
+
+                    String count = redis.get(key);
+                    Await.until("the rivals go on", () -> !count.equals(redis.get(key)));
+                }
+            }
+        } finally {
+            rivals.forEach(rival -> rival.call("stop", key));
+        }
     }
 
     @ParameterizedTest
