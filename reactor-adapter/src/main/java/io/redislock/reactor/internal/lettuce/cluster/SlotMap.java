@@ -20,6 +20,8 @@ final class SlotMap {
     private final AtomicReferenceArray<String> masters = new AtomicReferenceArray<>(SlotHash.SLOT_COUNT);
     /** In logical time, so that a slow refresh cannot undo what was learned after it began. */
     private final long[] changedAt = new long[SlotHash.SLOT_COUNT];
+    /** Kept between refreshes, or a stale node that answers first would take the slot back in each of them. */
+    private final @Nullable Conflict[] conflicts = new Conflict[SlotHash.SLOT_COUNT];
     private long time;
     private BitSet moved = new BitSet();
 
@@ -68,6 +70,14 @@ final class SlotMap {
     private record Claim(String master, long epoch) {
     }
 
+    private record Conflict(Claim winner, Claim loser) {
+
+        /** Whether this is the losing claim again, from a node that has not heard of the winner's epoch. */
+        boolean refutes(Claim claim, long newestEpoch) {
+            return claim.equals(loser) && newestEpoch < winner.epoch();
+        }
+    }
+
     /**
      * Merges the views of several nodes as they arrive. As in Redis, the claim with the highest configuration epoch
      * wins. Any view may be stale, so a master that is serving loses a slot only if it agrees.
@@ -86,7 +96,8 @@ final class SlotMap {
         Set<String> apply(NodeView view, Set<String> serving) {
             synchronized (SlotMap.this) {
                 ownSlots.put(view.source(), view.ownSlots());
-                view.nodes().forEach(this::addClaims);
+                long newestEpoch = view.nodes().stream().mapToLong(RedisClusterNode::getConfigEpoch).max().orElse(0);
+                view.nodes().forEach(node -> addClaims(node, newestEpoch));
                 Set<String> losers = new HashSet<>();
                 for (int slot = 0; slot < claims.length; slot++) {
                     Claim claim = claims[slot];
@@ -101,10 +112,18 @@ final class SlotMap {
             }
         }
 
-        private void addClaims(RedisClusterNode node) {
+        private void addClaims(RedisClusterNode node, long newestEpoch) {
             Claim claim = new Claim(Redirection.address(node.getUri()), node.getConfigEpoch());
             node.forEachSlot(slot -> {
+                Conflict settled = conflicts[slot];
+                if (settled != null && settled.refutes(claim, newestEpoch)) {
+                    return;
+                }
                 Claim best = claims[slot];
+                if (best != null && best.epoch() != claim.epoch() && !best.master().equals(claim.master())) {
+                    conflicts[slot] = claim.epoch() > best.epoch()
+                            ? new Conflict(claim, best) : new Conflict(best, claim);
+                }
                 if (best == null || claim.epoch() > best.epoch()) {
                     claims[slot] = claim;
                 }

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
@@ -21,7 +22,7 @@ import reactor.core.publisher.Mono;
  */
 final class SentinelRanking {
 
-    /** A Sentinel that is this much slower than the fastest counts from the next attempt on. */
+    /** How long the others get once enough Sentinels have answered. A later one counts from the next attempt on. */
     private static final Duration GRACE = Duration.ofMillis(250);
     private static final long UNKNOWN = -1;
 
@@ -38,8 +39,16 @@ final class SentinelRanking {
     /** Emits all Sentinels, the best first. Never fails. */
     Mono<List<RedisURI>> ranked(Duration limit) {
         List<RedisURI> sentinels = uri.getSentinels();
-        return sentinels.size() < 2 ? Mono.just(sentinels)
-                : Stragglers.collect(sentinels.stream().map(each -> ask(each, limit)).toList(), GRACE).map(this::rank);
+        if (sentinels.size() < 2) {
+            return Mono.just(sentinels);
+        }
+        List<Mono<RedisURI>> answers = sentinels.stream()
+                .map(sentinel -> ask(sentinel, limit).onErrorComplete().cache())
+                .toList();
+        // The fastest answer is not enough: the nearest Sentinel may be the stale one.
+        Mono<RedisURI> majority = Flux.merge(answers).skip(answers.size() / 2).next();
+        Mono<RedisURI> firstListed = Flux.concat(answers).next();
+        return Mono.firstWithSignal(majority, firstListed).then(Stragglers.collect(answers, GRACE)).map(this::rank);
     }
 
     private List<RedisURI> rank(List<RedisURI> answered) {

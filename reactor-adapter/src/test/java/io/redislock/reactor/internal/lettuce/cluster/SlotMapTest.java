@@ -39,6 +39,17 @@ class SlotMapTest {
     }
 
     @Test
+    void masterThatMissedAFailoverRegainsItsSlotsOnlyWithANewEpoch() {
+        refresh.apply(view("a:1", "a:1", 1), Set.of());
+        refresh.apply(view("x:1", "b:1", 2), Set.of());
+        slots.beginRefresh().apply(view("a:1", "a:1", 1), Set.of());
+        assertThat(slots.masters()).containsExactly("b:1");
+
+        slots.beginRefresh().apply(view("a:1", "a:1", 3), Set.of());
+        assertThat(slots.masters()).containsExactly("a:1");
+    }
+
+    @Test
     void lateViewDoesNotUndoWhatWasLearnedSince() {
         slots.beginRefresh().apply(view("b:1", "b:1", 2), Set.of());
         slots.redirected(7, "b:1", "c:1");
