@@ -60,11 +60,16 @@ final class Client {
             var callers = Flux.range(0, CALLERS)
                     .flatMap(caller -> calls.one().repeat(() -> !stopping), CALLERS)
                     .mergeWith(calls.contended().repeat(() -> !stopping))
-                    .mergeWith(openLoop).then().toFuture();
+                    .mergeWith(openLoop.delaySubscription(warmUp(calls))).then().toFuture();
             obey(calls, redis.distance);
             stopping = true;
             Await.within(Await.PATIENCE, callers::isDone); // if not, the calls without an outcome tell
         }
+    }
+
+    /** A JVM that has compiled nothing yet falls behind an open loop, which would be blamed on the locks. */
+    private static Mono<Void> warmUp(Calls calls) {
+        return Flux.range(0, 100).takeWhile(call -> !stopping).concatMap(call -> calls.arrival(), 0).then();
     }
 
     /** Until the input ends. Confirms each order when it has been carried out. */
