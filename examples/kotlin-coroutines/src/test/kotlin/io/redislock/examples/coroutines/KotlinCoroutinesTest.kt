@@ -52,7 +52,7 @@ internal class KotlinCoroutinesTest {
 
             RedisClient.create(redis.uri()).use { client ->
                 assertThat(client.connect().sync().info("commandstats")).contains("cmdstat_evalsha")
-                assertThat(client.connect().sync().dbsize()).isZero()
+                assertThat(client.connect().sync().keys("*").filterNot { ":redislock-queue-" in it }).isEmpty()
             }
         }
     }

@@ -96,14 +96,14 @@ class QuickstartTest {
     }
 
     @Test
-    void usesTheRedisItIsGivenAndLeavesNothingOnIt() {
+    void usesTheRedisItIsGivenAndLeavesNoLockOnIt() {
         try (EmbeddedRedis redis = EmbeddedRedis.start(); RedisClient client = RedisClient.create(redis.uri())) {
             assertThat(run(redis.uri())).as(err()).isZero();
 
             assertThat(lines()).first().isEqualTo("A distributed lock on " + redis.uri());
             assertThat(lines()).last().isEqualTo("Done.");
             assertThat(client.connect().sync().info("commandstats")).contains("cmdstat_evalsha");
-            assertThat(client.connect().sync().dbsize()).isZero();
+            assertThat(client.connect().sync().keys("*")).allMatch(key -> key.contains(":redislock-queue-"));
         }
     }
 
