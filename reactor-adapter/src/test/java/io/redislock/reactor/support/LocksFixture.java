@@ -4,6 +4,8 @@ import io.lettuce.core.ClientOptions;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisException;
 import io.lettuce.core.RedisURI;
+import io.lettuce.core.ScanArgs;
+import io.lettuce.core.ScanIterator;
 import io.lettuce.core.SetArgs;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.api.reactive.RedisReactiveCommands;
@@ -180,6 +182,11 @@ public final class LocksFixture implements BeforeAllCallback, AfterEachCallback,
     /** Takes or overwrites a key as another client would. */
     public void put(String key, String value, Duration life) {
         redis().set(key, value, SetArgs.Builder.px(life.toMillis()));
+    }
+
+    /** By SCAN, because the method for KEYS has another signature in the oldest Lettuce. */
+    public List<String> keys(String pattern) {
+        return ScanIterator.scan(redis(), ScanArgs.Builder.matches(pattern).limit(1000)).stream().distinct().toList();
     }
 
     public boolean exists(String key) {

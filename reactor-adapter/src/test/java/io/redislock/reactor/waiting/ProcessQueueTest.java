@@ -45,7 +45,7 @@ class ProcessQueueTest {
         IntStream.range(0, 8).forEach(this::join);
 
         assertServed(0, 1, 2, 3, 4, 5, 6, 7);
-        Await.until("no key is left", () -> REDIS.redis().keys(key + "*").isEmpty());
+        Await.until("no key is left", () -> REDIS.keys(key + "*").isEmpty());
     }
 
     @Test
@@ -88,7 +88,7 @@ class ProcessQueueTest {
     void refusedQueueFailsNoCall() {
         REDIS.redis().lpush(tail, "wrong type");
         call(0, WAITING);
-        Await.until("it has tried to join", () -> REDIS.redis().keys(key + "*").size() == 3);
+        Await.until("it has tried to join", () -> REDIS.keys(key + "*").size() == 3);
 
         assertServed(0);
     }
@@ -98,7 +98,7 @@ class ProcessQueueTest {
         assertThat(REDIS.locks().acquire(key, WAITING.noWait()).blockOptional()).isEmpty();
         REDIS.locks().withLock(key + "free", Mono::just).repeat(100).blockLast();
 
-        assertThat(REDIS.redis().keys(key + "*")).containsExactly(key);
+        assertThat(REDIS.keys(key + "*")).containsExactly(key);
     }
 
     @ParameterizedTest
@@ -139,7 +139,7 @@ class ProcessQueueTest {
 
         join(3);
         assertServed(0, 1, 2, 3);
-        Await.until("no key is left", () -> REDIS.redis().keys(key + "*").isEmpty());
+        Await.until("no key is left", () -> REDIS.keys(key + "*").isEmpty());
     }
 
     private void loseRacesUntilTheTailChanges() {

@@ -102,7 +102,7 @@ class CloseAtScaleTest {
                     assertThat(closed).hasMessageContaining("closed");
                     assertThat(closed.outcomeUnknown()).isFalse();
                 }));
-        assertThat(FIXTURE.redis().keys("*")).allMatch(key -> key.contains(":redislock-queue-"));
+        assertThat(FIXTURE.keys("*")).allMatch(key -> key.contains(":redislock-queue-"));
         assertThat(events.names().stream().collect(Collectors.groupingBy(name -> name, Collectors.counting())))
                 .containsEntry("acquired", (long) MANY)
                 .containsEntry("lost CLOSED", (long) MANY)
