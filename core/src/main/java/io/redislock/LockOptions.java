@@ -1,9 +1,11 @@
 package io.redislock;
 
 import io.redislock.internal.lease.Expiry;
+import io.redislock.internal.protocol.Sharing;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.OptionalInt;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,6 +28,7 @@ public final class LockOptions {
     private static final Duration NO_RENEWAL = Duration.ofNanos(-1);
     private static final Duration LONGEST_WORK = Duration.ofHours(1);
 
+    private static final int NO_PERMITS = 0;
     private static final LockOptions DEFAULTS = new LockOptions(new Draft());
 
     private final String name;
@@ -40,10 +43,18 @@ public final class LockOptions {
     private final Duration holdAtLeast;
     private final boolean fenced;
     private final boolean finishOnCancel;
+    private final int permits;
+    private final boolean readLock;
+    private final boolean reentrant;
+    private final int replicas;
     /** Made once, or each lock around work would keep a copy. */
     private final LockOptions aroundWork;
 
     private LockOptions(Draft draft) {
+        if (draft.readLock && draft.permits != NO_PERMITS) {
+            throw new IllegalArgumentException("permits(" + draft.permits + ") and readLock() cannot be combined: "
+                    + "a key is either a semaphore or a read-write lock");
+        }
         this.name = draft.name;
         this.expiry = draft.expiry;
         this.maxRetries = draft.maxRetries;
@@ -56,6 +67,10 @@ public final class LockOptions {
         this.holdAtLeast = draft.holdAtLeast;
         this.fenced = draft.fenced;
         this.finishOnCancel = draft.finishOnCancel;
+        this.permits = draft.permits;
+        this.readLock = draft.readLock;
+        this.reentrant = draft.reentrant;
+        this.replicas = draft.replicas;
         this.aroundWork = maxHold == null ? maxHold(LONGEST_WORK) : this;
     }
 
@@ -273,6 +288,76 @@ public final class LockOptions {
         return new LockOptions(draft);
     }
 
+    /**
+     * Acquires one permit of a semaphore: at most this many callers hold the key at a time, across all processes. Each
+     * permit is a lease of its own.
+     *
+     * <p>The limit is not stored. A caller is admitted while there are fewer holders than its own limit, so callers
+     * that disagree never exceed the largest of their limits. Permits do not mix with ordinary or read locks on one
+     * key: a call that finds the other kind fails with an {@link IllegalStateException}. Not available with Redlock.
+     *
+     * @param limit from 1 to 1,000
+     * @return a changed copy
+     */
+    public LockOptions permits(int limit) {
+        if (limit < 1 || limit > Sharing.MOST_HOLDERS) {
+            throw new IllegalArgumentException("the limit of permits must be within [1, " + Sharing.MOST_HOLDERS
+                    + "]: " + limit);
+        }
+        Draft draft = draft();
+        draft.permits = limit;
+        return new LockOptions(draft);
+    }
+
+    /**
+     * Acquires the key for reading: up to 1,000 readers hold it at a time, or one writer. The write lock is the
+     * ordinary lock on the same key. New readers wait behind a waiting writer.
+     *
+     * <p>A read lock cannot be upgraded: a call for the write lock from work that holds the read lock fails at once
+     * with an {@link IllegalStateException}.
+     *
+     * @return a changed copy
+     */
+    public LockOptions readLock() {
+        Draft draft = draft();
+        draft.readLock = true;
+        return new LockOptions(draft);
+    }
+
+    /**
+     * Lets a call from inside work that holds the key join that lease, without a command. The work is recognized by
+     * its Reactor or coroutine context, or by the thread of {@code withLockCallable}. The key is released after the
+     * last of the calls. Parallel branches of the work all join, so they do not exclude each other.
+     *
+     * <p>The lease must be at least as strong as this call asks for (kind, fencing, replicas), or the call fails at
+     * once with an {@link IllegalStateException}. Without this option a nested call waits like any other.
+     *
+     * @return a changed copy
+     */
+    public LockOptions reentrant() {
+        Draft draft = draft();
+        draft.reentrant = true;
+        return new LockOptions(draft);
+    }
+
+    /**
+     * Counts an acquisition or a renewal only once this many replicas have acknowledged it. Otherwise the acquisition
+     * is released and fails with a {@link LockUnavailableException}, and the renewal leaves the lock
+     * {@link LockState#SUSPECT}. A lock survives a failover only if the promoted replica is among them, so ask for all
+     * that can be promoted. Not available with Redlock.
+     *
+     * @param replicas zero or more; default zero, which does not wait
+     * @return a changed copy
+     */
+    public LockOptions replicas(int replicas) {
+        if (replicas < 0) {
+            throw new IllegalArgumentException("replicas must not be negative: " + replicas);
+        }
+        Draft draft = draft();
+        draft.replicas = replicas;
+        return new LockOptions(draft);
+    }
+
     /** {@return the name in metrics, see {@link #name(String)}} */
     public String name() {
         return name;
@@ -337,6 +422,26 @@ public final class LockOptions {
         return finishOnCancel;
     }
 
+    /** {@return the most holders at a time, see {@link #permits(int)}; empty for an ordinary lock or a read lock} */
+    public OptionalInt permits() {
+        return permits == NO_PERMITS ? OptionalInt.empty() : OptionalInt.of(permits);
+    }
+
+    /** {@return whether the key is acquired for reading, see {@link #readLock()}} */
+    public boolean isReadLock() {
+        return readLock;
+    }
+
+    /** {@return whether a nested call joins the enclosing lease, see {@link #reentrant()}} */
+    public boolean isReentrant() {
+        return reentrant;
+    }
+
+    /** {@return how many replicas must acknowledge, see {@link #replicas(int)}} */
+    public int replicas() {
+        return replicas;
+    }
+
     @Override
     public boolean equals(@Nullable Object other) {
         return other instanceof LockOptions that
@@ -351,13 +456,17 @@ public final class LockOptions {
                 && Objects.equals(maxHold, that.maxHold)
                 && holdAtLeast.equals(that.holdAtLeast)
                 && fenced == that.fenced
-                && finishOnCancel == that.finishOnCancel;
+                && finishOnCancel == that.finishOnCancel
+                && permits == that.permits
+                && readLock == that.readLock
+                && reentrant == that.reentrant
+                && replicas == that.replicas;
     }
 
     @Override
     public int hashCode() {
         return Objects.hash(name, expiry, maxRetries, retryDelay, maxRetryDelay, jitter, waitAtMost, commandTimeout,
-                maxHold, holdAtLeast, fenced, finishOnCancel);
+                maxHold, holdAtLeast, fenced, finishOnCancel, permits, readLock, reentrant, replicas);
     }
 
     @Override
@@ -370,7 +479,9 @@ public final class LockOptions {
                 + ", maxHold=" + (maxHold == null ? LONGEST_WORK + " around work"
                         : maxHold.equals(NO_RENEWAL) ? "not renewed" : maxHold)
                 + ", holdAtLeast=" + holdAtLeast + ", fenced=" + fenced
-                + (finishOnCancel ? ", finishOnCancel" : "") + ']';
+                + (finishOnCancel ? ", finishOnCancel" : "") + (permits == NO_PERMITS ? "" : ", permits=" + permits)
+                + (readLock ? ", readLock" : "") + (reentrant ? ", reentrant" : "")
+                + (replicas == 0 ? "" : ", replicas=" + replicas) + ']';
     }
 
     private Draft draft() {
@@ -387,6 +498,10 @@ public final class LockOptions {
         draft.holdAtLeast = holdAtLeast;
         draft.fenced = fenced;
         draft.finishOnCancel = finishOnCancel;
+        draft.permits = permits;
+        draft.readLock = readLock;
+        draft.reentrant = reentrant;
+        draft.replicas = replicas;
         return draft;
     }
 
@@ -404,5 +519,9 @@ public final class LockOptions {
         Duration holdAtLeast = Duration.ZERO;
         boolean fenced;
         boolean finishOnCancel;
+        int permits = NO_PERMITS;
+        boolean readLock;
+        boolean reentrant;
+        int replicas;
     }
 }

@@ -7,6 +7,7 @@ import io.redislock.internal.lease.LeaseClock;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.OwnerValue;
+import io.redislock.internal.protocol.Sharing;
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.holding.LockEnvironment;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
@@ -47,7 +48,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.scheduler = settings.scheduler();
         this.keyPrefix = settings.keyPrefix();
         this.defaults = settings.defaults();
-        requireFencing(defaults);
+        requireSupported(defaults);
         this.lowLevel = new LowLevelOperations(environment, table, defaults);
         this.closing = phases.close(settings.drainTimeout(), settings.closeTimeout(), table::dismiss)
                 .then(Mono.defer(environment.store()::close))
@@ -120,10 +121,9 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
 
     /** Everything that may acquire a lock runs inside the {@link MonoDiscardOnCancel}. */
     private Mono<RedisLock> acquisition(String key, LockOptions options, boolean emptyWhenBusy) {
-        LockKey lockKey = lockKey(key);
-        Objects.requireNonNull(options, "options");
+        LockKey lockKey = lockKey(key).with(Sharing.of(Objects.requireNonNull(options, "options")));
+        requireSupported(options);
         if (options.isFenced()) {
-            requireFencing(options);
             lockKey.companion(); // throws if the key cannot have one
         }
         return new MonoDiscardOnCancel<>(
@@ -131,7 +131,11 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
                 environment.scheduler());
     }
 
-    private void requireFencing(LockOptions options) {
+    private void requireSupported(LockOptions options) {
+        String unsupported = environment.store().whyUnsupported(options);
+        if (unsupported != null) {
+            throw new IllegalArgumentException(unsupported);
+        }
         if (options.isFenced()) {
             environment.store().whyNoFencingTokens().ifPresent(why -> {
                 throw new IllegalArgumentException("fenced() cannot be had here: " + why);

@@ -1,7 +1,6 @@
 package io.redislock.internal.protocol;
 
 import java.util.Objects;
-
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -14,10 +13,12 @@ public final class LockKey {
 
     private final String name;
     private final String onTheWire;
+    private final Sharing sharing;
 
-    private LockKey(String name, String onTheWire) {
+    private LockKey(String name, String onTheWire, Sharing sharing) {
         this.name = name;
         this.onTheWire = onTheWire;
+        this.sharing = sharing;
     }
 
     /**
@@ -41,7 +42,7 @@ public final class LockKey {
                         + WireText.shown(key));
             }
         }
-        return new LockKey(key, onTheWire);
+        return new LockKey(key, onTheWire, Sharing.NONE);
     }
 
     /**
@@ -60,6 +61,15 @@ public final class LockKey {
     /** The key as the caller gave it. */
     public String name() {
         return name;
+    }
+
+    /** The same key, for commands about a lease of this kind. */
+    public LockKey with(Sharing other) {
+        return other == sharing ? this : new LockKey(name, onTheWire, other);
+    }
+
+    public Sharing sharing() {
+        return sharing;
     }
 
     /** The key on the server. */

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.store;
 
+import io.redislock.LockOptions;
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
@@ -99,6 +100,11 @@ public interface LockStore {
     /** The same without a fencing token. */
     default Mono<Answer<OwnedReply>> prolong(LockKey key, String value, Duration expiry, Duration timeout) {
         return prolong(key, value, expiry, null, timeout);
+    }
+
+    /** Why this store cannot guarantee what the options ask for, as a message; {@code null} when it can. */
+    default @Nullable String whyUnsupported(LockOptions options) {
+        return null;
     }
 
     /** Why this store cannot mint fencing tokens, as a clause for a message; empty when it can. */

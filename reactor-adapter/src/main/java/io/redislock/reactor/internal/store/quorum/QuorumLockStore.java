@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.store.quorum;
 
+import io.redislock.LockOptions;
 import io.redislock.internal.lease.Quorum;
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
@@ -272,6 +273,16 @@ public final class QuorumLockStore implements LockStore {
     @Override
     public Optional<String> whyNoFencingTokens() {
         return Optional.of("independent servers cannot mint tokens that always grow");
+    }
+
+    @Override
+    public @Nullable String whyUnsupported(LockOptions options) {
+        if (options.permits().isPresent()) {
+            return "permits() is not available with Redlock: holders can have different majorities, so together they "
+                    + "can exceed a limit that each server keeps";
+        }
+        return options.replicas() == 0 ? null
+                : "replicas() is not available with Redlock, which relies on independent servers instead of replicas";
     }
 
     /** The value that a majority holds. */
