@@ -32,7 +32,13 @@ public enum LockScript {
     /** {@code KEYS[1]}, its companions, fencing token, text: sets the key unless a greater token was accepted. */
     SET_FENCED,
     /** {@code KEYS[1]}, its companions, fencing token: deletes the key unless a greater token was accepted. */
-    DELETE_FENCED;
+    DELETE_FENCED,
+
+    /**
+     * {@code KEYS[1]}, operation, {@link Sharing#header()}, expiry in ms, owners: the operations above on a key with
+     * several leases. An acquisition adds the limit and, for a fencing token, the companion and its retention in ms.
+     */
+    SHARED;
 
     private final String source;
     private final String sha1;

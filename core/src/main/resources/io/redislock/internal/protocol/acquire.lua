@@ -1,6 +1,13 @@
 -- Takes the key for a token if it is absent. Answers -3 when the token has it, else the holder's PTTL.
 -- Every path ends with a read: CLIENT TRACKING watches a key from a read until the next write.
 local holder = redis.call('GET', KEYS[1])
+if holder and string.sub(holder, 1, 17) == 'redislock:shared:' then
+  -- See shared. The key is free once the mark of a waiting writer is all that is left.
+  if not string.find(holder, '^redislock:shared:readers %S+:a%-writer%-waits%-*$') then
+    return string.sub(holder, 18, 24) == 'readers' and -2 or -2 ^ 54
+  end
+  holder = false
+end
 if not holder then
   redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2])
   redis.call('PTTL', KEYS[1])

@@ -1,6 +1,13 @@
 -- As acquire, and mints a fencing token: greater than the last one of this key, and not below the server's time in
 -- microseconds, in case the last one was lost. Answers the token negated, else the holder's PTTL.
 local holder = redis.call('GET', KEYS[1])
+if holder and string.sub(holder, 1, 17) == 'redislock:shared:' then
+  -- See shared. The key is free once the mark of a waiting writer is all that is left.
+  if not string.find(holder, '^redislock:shared:readers %S+:a%-writer%-waits%-*$') then
+    return string.sub(holder, 18, 24) == 'readers' and -2 or -2 ^ 54
+  end
+  holder = false
+end
 if holder and holder ~= ARGV[1] then
   return redis.call('PTTL', KEYS[1])
 end

@@ -1,7 +1,6 @@
 package io.redislock.internal.protocol;
 
 import java.time.Duration;
-
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -58,13 +57,21 @@ class AcquireReplyTest {
 
     @Test
     void busyHasNoFencingToken() {
-        assertThatIllegalArgumentException().isThrownBy(() -> new AcquireReply(false, null, 7))
+        assertThatIllegalArgumentException().isThrownBy(() -> new AcquireReply(0, null, 7, AcquireReply.Detail.NONE))
                 .withMessageEndingWith(": 7");
     }
 
-    /** PTTL answers -2 for an absent key, but the script has just read the key: time stands still inside a script. */
+    @Test
+    void sharedKeysHaveAnswersOfTheirOwn() {
+        assertThat(AcquireReply.parse(-2)).isEqualTo(AcquireReply.HELD_BY_READERS);
+        assertThat(AcquireReply.parseShared(-(1L << 54))).isEqualTo(AcquireReply.OTHER_KIND);
+        assertThat(AcquireReply.parseShared(-2)).isEqualTo(AcquireReply.admitted(1, false));
+        assertThat(AcquireReply.parseShared(-7)).isEqualTo(AcquireReply.admitted(3, true));
+        assertThat(AcquireReply.parseShared(-1)).isEqualTo(AcquireReply.busy(null));
+    }
+
     @ParameterizedTest
-    @ValueSource(longs = {-2, -(1L << 53), Long.MIN_VALUE})
+    @ValueSource(longs = {-(1L << 53), Long.MIN_VALUE})
     void unknownAnswerIsRefused(long answer) {
         assertThatIllegalArgumentException().isThrownBy(() -> AcquireReply.parse(answer))
                 .withMessageContaining("acquire").withMessageEndingWith(": " + answer);

@@ -10,6 +10,7 @@ import io.micrometer.observation.contextpropagation.ObservationThreadLocalAccess
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.AfterEach;
@@ -61,6 +62,9 @@ class CommandTraceTest {
         String shared = FIXTURE.freshKey();
         locks.withLock(FIXTURE.freshKey(), lock -> lock.extend(TracedLocks.MINUTE))
                 .thenMany(Flux.range(0, 16).flatMap(caller -> locks.withLock(shared, lock -> Mono.just(caller)), 16))
+                // Long enough for the process to join the queue.
+                .thenMany(Flux.range(0, 3).flatMap(caller ->
+                        locks.withLock(shared, lock -> Mono.delay(Duration.ofMillis(30)))))
                 .contextWrite(context -> context.put(ObservationThreadLocalAccessor.KEY, request))
                 .blockLast(Await.PATIENCE);
 

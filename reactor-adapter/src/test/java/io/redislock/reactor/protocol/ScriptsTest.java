@@ -10,6 +10,7 @@ import io.redislock.internal.protocol.LockScript;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.OwnerTokens;
+import io.redislock.internal.protocol.Sharing;
 import io.redislock.internal.protocol.TakeReply;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -102,6 +103,9 @@ class ScriptsTest {
                 Arguments.of(LockScript.PROLONG_FENCED, Key.ABSENT, OwnedReply.ABSENT),
                 Arguments.of(LockScript.PROLONG_FENCED, Key.OURS, OwnedReply.DONE),
                 Arguments.of(LockScript.PROLONG_FENCED, Key.ANOTHERS, OwnedReply.OTHER),
+                Arguments.of(LockScript.SHARED, Key.ABSENT, AcquireReply.admitted(1, true)),
+                Arguments.of(LockScript.SHARED, Key.OURS, AcquireReply.busy(null)),
+                Arguments.of(LockScript.SHARED, Key.ANOTHERS, AcquireReply.busy(null)),
                 Arguments.of(LockScript.SET_FENCED, Key.ABSENT, FencedReply.ACCEPTED),
                 Arguments.of(LockScript.SET_FENCED, Key.OURS, FencedReply.ACCEPTED),
                 Arguments.of(LockScript.SET_FENCED, Key.ANOTHERS, FencedReply.ACCEPTED),
@@ -219,6 +223,7 @@ class ScriptsTest {
     private Object runOfLocks(LockScript script) {
         return block(switch (script) {
             case ACQUIRE -> store.acquire(key, token, LIFE, TIMEOUT);
+            case SHARED -> store.acquire(key.with(Sharing.READERS), token, LIFE, TIMEOUT);
             case TAKE -> store.take(key, token.value(), LIFE, TIMEOUT);
             case RELEASE -> store.release(key, token.value(), TIMEOUT);
             case EXTEND -> store.extend(key, token.value(), LIFE, TIMEOUT);

@@ -5,6 +5,7 @@ import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.OwnerToken;
+import io.redislock.internal.protocol.Sharing;
 import io.redislock.internal.protocol.TakeReply;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
@@ -16,6 +17,7 @@ import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashMap;
 import java.util.HashSet;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Queue;
@@ -37,7 +39,15 @@ public final class InMemoryLockStore implements LockStore {
     private static final long NEVER = Long.MAX_VALUE;
 
     /** @param expiresAtNanos by {@link #now()} */
-    private record Entry(String value, long expiresAtNanos) {
+    private record Entry(String value, long expiresAtNanos, @Nullable InMemorySharedKey shared) {
+
+        Entry(String value, long expiresAtNanos) {
+            this(value, expiresAtNanos, null);
+        }
+
+        Entry(InMemorySharedKey shared) {
+            this(shared.sharing().header(), shared.endNanos(), shared);
+        }
     }
 
     private final LeaseClock clock;
@@ -211,17 +221,56 @@ public final class InMemoryLockStore implements LockStore {
     @Override
     public Mono<Answer<AcquireReply>> acquire(LockKey key, OwnerToken token, Duration expiry,
             @Nullable Fencing fencing, Duration timeout) {
-        return answer(timeout, () -> {
-            acquisitions.incrementAndGet();
-            watched.add(key.onTheWire());
-            Entry held = live(key.onTheWire());
-            if (held != null && !held.value.equals(token.value())) {
-                return AcquireReply.busy(held.expiresAtNanos == NEVER ? null
-                        : Duration.ofNanos(held.expiresAtNanos - now()));
-            }
-            set(key, token.value(), expiry, held);
-            return fencing == null ? AcquireReply.ACQUIRED : AcquireReply.fenced(mint(key, held != null, fencing));
-        });
+        return answer(timeout, () -> acquired(key, List.of(token), expiry, fencing));
+    }
+
+    @Override
+    public Mono<Answer<AcquireReply>> acquireEach(LockKey key, List<OwnerToken> tokens, Duration expiry,
+            Duration timeout) {
+        return answer(timeout, () -> acquired(key, tokens, expiry, null));
+    }
+
+    private AcquireReply acquired(LockKey key, List<OwnerToken> tokens, Duration expiry, @Nullable Fencing fencing) {
+        acquisitions.incrementAndGet();
+        watched.add(key.onTheWire());
+        InMemorySharedKey shared = shared(key);
+        if (shared != null) {
+            AcquireReply reply = shared.admit(tokens, key.sharing().limit(), expiry);
+            entries.put(key.onTheWire(), new Entry(shared));
+            return fencing == null || !reply.acquired() ? reply : AcquireReply.fenced(mint(key, false, fencing));
+        }
+        Entry held = live(key.onTheWire());
+        if (held != null && held.shared != null && held.shared.isFreeForWriter() && !key.sharing().isShared()) {
+            held = null;
+        }
+        if (held != null && !held.value.equals(tokens.get(0).value())) {
+            return busy(key, held);
+        }
+        set(key, tokens.get(0).value(), expiry, held);
+        return fencing == null ? AcquireReply.ACQUIRED : AcquireReply.fenced(mint(key, held != null, fencing));
+    }
+
+    private AcquireReply busy(LockKey key, Entry held) {
+        if (held.expiresAtNanos == NEVER) {
+            return AcquireReply.busy(null);
+        }
+        if (!key.sharing().isCompatibleWith(held.shared == null ? Sharing.NONE : held.shared.sharing())) {
+            return AcquireReply.OTHER_KIND;
+        }
+        return held.shared == null ? AcquireReply.busy(Duration.ofNanos(held.expiresAtNanos - now()))
+                : AcquireReply.HELD_BY_READERS;
+    }
+
+    /** The leases that a command for a shared key is about; {@code null} unless the key is free or of its kind. */
+    private @Nullable InMemorySharedKey shared(LockKey key) {
+        if (!key.sharing().isShared()) {
+            return null;
+        }
+        Entry held = live(key.onTheWire());
+        if (held == null) {
+            return new InMemorySharedKey(key.sharing(), this::now);
+        }
+        return held.value.equals(key.sharing().header()) ? held.shared : null;
     }
 
     private long mint(LockKey key, boolean heldBefore, Fencing fencing) {
@@ -238,10 +287,10 @@ public final class InMemoryLockStore implements LockStore {
     public Mono<Answer<TakeReply>> take(LockKey key, String value, Duration expiry, Duration timeout) {
         return answer(timeout, () -> {
             Entry held = live(key.onTheWire());
-            if (held != null) {
+            if (held != null && shared(key) == null) {
                 return held.value.equals(value) ? TakeReply.BUSY_WITH_EQUAL_VALUE : TakeReply.BUSY;
             }
-            set(key, value, expiry, null);
+            set(key, value, expiry, held);
             return TakeReply.TAKEN;
         });
     }
@@ -251,7 +300,9 @@ public final class InMemoryLockStore implements LockStore {
         return answer(timeout, () -> {
             releases.incrementAndGet();
             OwnedReply reply = ownership(key, value);
-            if (reply == OwnedReply.DONE) {
+            if (reply == OwnedReply.DONE && key.sharing().isShared()) {
+                set(key, value, Duration.ZERO, null);
+            } else if (reply == OwnedReply.DONE) {
                 entries.remove(key.onTheWire());
             }
             return reply;
@@ -373,6 +424,10 @@ public final class InMemoryLockStore implements LockStore {
     }
 
     private OwnedReply ownership(LockKey key, String value) {
+        InMemorySharedKey shared = shared(key);
+        if (shared != null) {
+            return shared.has(value) ? OwnedReply.DONE : OwnedReply.ABSENT;
+        }
         Entry held = live(key.onTheWire());
         if (held == null) {
             return OwnedReply.ABSENT;
@@ -381,6 +436,12 @@ public final class InMemoryLockStore implements LockStore {
     }
 
     private void set(LockKey key, String value, Duration expiry, @Nullable Entry neverShorten) {
+        InMemorySharedKey shared = shared(key);
+        if (shared != null) {
+            shared.set(value, expiry, neverShorten != null);
+            entries.put(key.onTheWire(), new Entry(shared));
+            return;
+        }
         long expiresAt = now() + expiry.toNanos();
         if (neverShorten != null && neverShorten.expiresAtNanos > expiresAt) {
             expiresAt = neverShorten.expiresAtNanos;

@@ -5,6 +5,7 @@ import io.redislock.LockOptions;
 import io.redislock.LockState;
 import io.redislock.internal.lease.Lease;
 import io.redislock.internal.lease.Validity;
+import io.redislock.internal.protocol.Sharing;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.time.Deadline;
@@ -169,6 +170,10 @@ public final class HeldLease extends Deadline {
         return owned.options();
     }
 
+    public Sharing sharing() {
+        return owned.key().sharing();
+    }
+
     public long fencingToken() {
         return fencingToken;
     }
@@ -298,7 +303,8 @@ public final class HeldLease extends Deadline {
     public static boolean serves(LockOptions acquired, LockOptions wanted) {
         return wanted.expiry().equals(acquired.expiry()) && wanted.isFenced() == acquired.isFenced()
                 && wanted.maxHold().equals(acquired.maxHold())
-                && wanted.holdAtLeast().equals(acquired.holdAtLeast());
+                && wanted.holdAtLeast().equals(acquired.holdAtLeast())
+                && Sharing.of(wanted).equals(Sharing.of(acquired)) && wanted.replicas() <= acquired.replicas();
     }
 
     /** The owner value. A lease is not handed on once its holder has asked for it, and could release by it later. */

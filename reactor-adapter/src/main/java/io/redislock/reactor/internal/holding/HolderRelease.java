@@ -67,7 +67,7 @@ public final class HolderRelease {
         context = caller;
         Steps.run(held::end);
         WorkEnd work = WorkEnd.before(caller);
-        if (work == null || !environment.events().isWaitedFor(held)
+        if (work == null || held.sharing().isShared() || !environment.events().isWaitedFor(held)
                 || !environment.store().afterwards(held.owned().key(), work == WorkEnd.ON_ALL_THREADS,
                         () -> environment.events().handOn(this))) {
             releaseKey();
@@ -114,6 +114,9 @@ public final class HolderRelease {
         conclude(answer);
         if (foundLoss != null) {
             held.reportLoss(foundLoss, held.heldFor());
+            if (held.sharing().isShared()) {
+                environment.events().changed(held.owned().key().onTheWire()); // the others may have lost it as well
+            }
         } else if (held.lease().loss().isEmpty()) {
             environment.listener().released(held.options().name(), held.key(), held.heldFor());
         }

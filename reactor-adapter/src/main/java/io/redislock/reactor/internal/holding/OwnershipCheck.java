@@ -1,8 +1,10 @@
 package io.redislock.reactor.internal.holding;
 
 import io.redislock.LockLoss;
+import io.redislock.internal.protocol.OwnedReply;
+import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.LockStore;
 import java.time.Duration;
-import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
 import reactor.core.publisher.Mono;
 
@@ -55,12 +57,21 @@ final class OwnershipCheck {
         }
         int seen = changes.get();
         lastNanos = now();
-        held.environment().store().query(held.owned().key(), held.options().commandTimeout())
-                .subscribe(answer -> decide(answer.reply(), seen), failure -> checkAgain(), null, held.context());
+        whose().subscribe(reply -> decide(reply, seen), failure -> checkAgain(), null, held.context());
     }
 
-    private void decide(Optional<String> value, int seen) {
-        LockLoss loss = Release.Outcome.of(held.owned().whose(value), false).loss();
+    /** Only reads: a lease among several is prolonged by less than it has left. */
+    private Mono<OwnedReply> whose() {
+        LockStore store = held.environment().store();
+        OwnedKey owned = held.owned();
+        Duration timeout = held.options().commandTimeout();
+        return held.sharing().isShared()
+                ? store.prolong(owned.key(), owned.value(), Duration.ofMillis(1), timeout).map(Answer::reply)
+                : store.query(owned.key(), timeout).map(answer -> owned.whose(answer.reply()));
+    }
+
+    private void decide(OwnedReply reply, int seen) {
+        LockLoss loss = Release.Outcome.of(reply, false).loss();
         if (loss != null) {
             held.lease().lose(loss);
         } else if (changes.addAndGet(-seen) != 0) {

@@ -22,6 +22,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.LongFunction;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
@@ -29,10 +30,12 @@ import reactor.core.publisher.Mono;
 public final class LettuceLockStore implements LockStore {
 
     private final Connections connections;
+    private final SharedCommands shared;
 
     /** @param connections used by this store alone, and closed by it */
     public LettuceLockStore(Connections connections) {
         this.connections = connections;
+        this.shared = new SharedCommands(connections);
     }
 
     @Override
@@ -64,6 +67,9 @@ public final class LettuceLockStore implements LockStore {
     @Override
     public Mono<Answer<AcquireReply>> acquire(LockKey key, OwnerToken token, Duration expiry,
             @Nullable Fencing fencing, Duration timeout) {
+        if (key.sharing().isShared()) {
+            return shared.acquire(key, token.value(), expiry, fencing, timeout);
+        }
         if (fencing != null) {
             return fenced(LockScript.ACQUIRE_FENCED, AcquireReply::parse, timeout, key, token.value(), millis(expiry),
                     millis(fencing.retention()));
@@ -80,23 +86,42 @@ public final class LettuceLockStore implements LockStore {
     }
 
     @Override
+    public Mono<Answer<AcquireReply>> acquireEach(LockKey key, List<OwnerToken> tokens, Duration expiry,
+            Duration timeout) {
+        String owners = tokens.stream().map(OwnerToken::value).collect(Collectors.joining());
+        return shared.acquire(key, owners, expiry, null, timeout);
+    }
+
+    @Override
     public Mono<Answer<TakeReply>> take(LockKey key, String value, Duration expiry, Duration timeout) {
+        if (key.sharing().isShared()) {
+            return shared.onLease("take", TakeReply::parse, key, value, expiry, timeout);
+        }
         return script(LockScript.TAKE, TakeReply::parse, timeout, key, value, millis(expiry));
     }
 
     @Override
     public Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout) {
+        if (key.sharing().isShared()) {
+            return shared.onLease("release", OwnedReply::parse, key, value, Duration.ZERO, timeout);
+        }
         return script(LockScript.RELEASE, OwnedReply::parse, timeout, key, value);
     }
 
     @Override
     public Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout) {
+        if (key.sharing().isShared()) {
+            return shared.onLease("extend", OwnedReply::parse, key, value, expiry, timeout);
+        }
         return script(LockScript.EXTEND, OwnedReply::parse, timeout, key, value, millis(expiry));
     }
 
     @Override
     public Mono<Answer<OwnedReply>> prolong(LockKey key, String value, Duration expiry, @Nullable Fencing fencing,
             Duration timeout) {
+        if (key.sharing().isShared()) {
+            return shared.onLease("prolong", OwnedReply::parse, key, value, expiry, timeout);
+        }
         return fencing == null
                 ? script(LockScript.PROLONG, OwnedReply::parse, timeout, key, value, millis(expiry))
                 : fenced(LockScript.PROLONG_FENCED, OwnedReply::parse, timeout, key, value, millis(expiry),

@@ -7,6 +7,7 @@ import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.TakeReply;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -17,6 +18,9 @@ import reactor.core.publisher.Mono;
  * <p>Every {@code Mono} sends one command when it is subscribed to, and emits one {@link Answer}. When there
  * is no answer within the timeout, or an error, it fails with a {@link StoreFailure}, which knows whether the command
  * may have run. Commands that are sent one after the other run in that order, unless one had to be sent again.
+ *
+ * <p>With a {@link LockKey#sharing() shared} key, a command is about the one lease of its value among several, and
+ * {@link #take} adds or prolongs that lease whatever the limit.
  *
  * <p>Cancelling withdraws a command that was not written yet: it is never sent. A written one runs, and its answer is
  * dropped: a caller that needs the answer must not cancel.
@@ -78,6 +82,12 @@ public interface LockStore {
     /** The same without a fencing token. */
     default Mono<Answer<AcquireReply>> acquire(LockKey key, OwnerToken token, Duration expiry, Duration timeout) {
         return acquire(key, token, expiry, null, timeout);
+    }
+
+    /** Acquires a shared key for the tokens in order while they fit. A store may stop after the first. */
+    default Mono<Answer<AcquireReply>> acquireEach(LockKey key, List<OwnerToken> tokens, Duration expiry,
+            Duration timeout) {
+        return acquire(key, tokens.get(0), expiry, timeout);
     }
 
     /** Takes the key for the value if it is absent. */

@@ -8,12 +8,16 @@ import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.LockEnvironment;
 import io.redislock.reactor.internal.holding.OwnedKey;
 import io.redislock.reactor.internal.holding.Release;
+import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Ticket;
 import java.time.Duration;
+import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
@@ -22,33 +26,43 @@ import reactor.util.context.Context;
 /**
  * One acquire command for a key, with an owner value and a validity of its own. It belongs to the {@link LockEntry}:
  * when the waiter that it was made for has left, the next one may get its lock.
+ * For a shared key it has an owner value for each of several waiters.
  */
 final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply>> {
 
-    private record Claim(OwnerToken token, Validity validity) {
+    private record Claim(List<OwnerToken> tokens, Validity validity) {
     }
 
     private final LockEntry entry;
     private final Waiter waiter;
+    private final int leases;
     /** Absent while the command waits for the window, so that waiting takes nothing from the lease. */
     private @Nullable Claim claim;
     private boolean expired;
 
-    /** @param timeout how long the waiter still waits for an answer */
-    Attempt(LockEntry entry, Waiter waiter, Duration timeout) {
+    /**
+     * @param leases how many to ask for
+     * @param timeout how long the waiter still waits for an answer
+     */
+    Attempt(LockEntry entry, Waiter waiter, int leases, Duration timeout) {
         super(timeout);
         this.entry = entry;
         this.waiter = waiter;
+        this.leases = leases;
     }
 
     @Override
     protected void send(Duration timeout) {
         try {
             LockOptions options = waiter.options();
-            OwnerToken token = environment().tokens().next();
-            claim = new Claim(token, Validity.ofCommandSentNow(environment().clock(), options.expiry()));
-            LockEnvironment.send(environment().store().acquire(waiter.key(), token, options.expiry(),
-                    environment().fencing(options, options.expiry(), AcquireReply.NO_FENCING_TOKEN), timeout), this);
+            Duration expiry = options.expiry();
+            List<OwnerToken> tokens = leases == 1 ? List.of(environment().tokens().next())
+                    : Stream.generate(environment().tokens()::next).limit(leases).toList();
+            claim = new Claim(tokens, Validity.ofCommandSentNow(environment().clock(), expiry));
+            LockStore store = environment().store();
+            LockEnvironment.send(leases > 1 ? store.acquireEach(waiter.key(), tokens, expiry, timeout)
+                    : store.acquire(waiter.key(), tokens.get(0), expiry,
+                            environment().fencing(options, expiry, AcquireReply.NO_FENCING_TOKEN), timeout), this);
         } catch (RejectedExecutionException shutDown) { // there are no timers any more
             onError(shutDown);
         }
@@ -83,25 +97,40 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
     }
 
     /** The acquired lock, as a lease of the given waiter. */
-    HeldLease lease(Waiter holder, Answer<AcquireReply> answer) {
-        OwnedKey acquired = new OwnedKey(waiter.key(), claim().token.value(), holder.options(), answer.resent());
+    HeldLease lease(int index, Waiter holder, Answer<AcquireReply> answer) {
+        OwnedKey acquired = owned(index, holder, answer.resent());
         return new HeldLease(environment(), acquired, claim().validity, answer.reply().fencingToken());
     }
 
     /** Releases the key that it has acquired, or may have. */
-    void release(boolean copyMayFollow) {
-        Release.inBackground(environment(), owned(copyMayFollow), waiter.options().expiry(), currentContext()).start();
+    void releaseAll() {
+        release(0, leases, true);
+    }
+
+    /** Releases the leases that no waiter got. An earlier copy of a command that was sent again may still run. */
+    void releaseUnused(int used, Answer<AcquireReply> answer, Steps steps) {
+        int acquired = answer.resent() ? leases : answer.reply().leases();
+        if (used < acquired) {
+            steps.send(() -> release(used, acquired, answer.resent()));
+        }
+    }
+
+    private void release(int from, int to, boolean copyMayFollow) {
+        for (int index = from; index < to; index++) {
+            Release.inBackground(environment(), owned(index, waiter, copyMayFollow), waiter.options().expiry(),
+                    currentContext()).start();
+        }
     }
 
     /** Releases the key that it may have acquired although it failed. */
     void cleanUpAfter(Throwable failure) {
         if (failure instanceof StoreFailure store) {
-            environment().closing().whenOver(store, () -> release(true));
+            environment().closing().whenOver(store, this::releaseAll);
         }
     }
 
-    private OwnedKey owned(boolean copyMayFollow) {
-        return new OwnedKey(waiter.key(), claim().token.value(), waiter.options(), copyMayFollow);
+    private OwnedKey owned(int index, Waiter holder, boolean copyMayFollow) {
+        return new OwnedKey(waiter.key(), claim().tokens.get(index).value(), holder.options(), copyMayFollow);
     }
 
     private LockEnvironment environment() {

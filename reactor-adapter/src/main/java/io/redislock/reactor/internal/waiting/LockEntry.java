@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.waiting;
 
 import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.AcquireReply;
+import io.redislock.internal.protocol.Sharing;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.HolderRelease;
 import io.redislock.reactor.internal.operator.Steps;
@@ -38,6 +39,7 @@ import reactor.core.scheduler.Schedulers;
  * </pre>
  * A holder whose work has ended can also hand the lock on to the first waiter, without a command: see
  * {@link SharedLease}. Whether other processes come first is up to the {@link Turn}.
+ * Readers and permits have several {@link Holders}, and ASKING goes on beside HELD while the first waiter may fit.
  *
  * <p>An event changes the state under this object's monitor, for a few instructions that call no foreign code. Then
  * {@link #decide} finds out what to do now. The commands and signals that follow from it run after that, outside the
@@ -50,10 +52,14 @@ final class LockEntry {
     private final LockTable table;
     private final String key;
     private final WaitQueue waiters = new WaitQueue();
+    private final Holders holders = new Holders();
     private final Turn turn;
     private @Nullable WakeUps wakeUps;
     private @Nullable Attempt attempt;
-    private @Nullable HeldLease holder;
+    /** Present while the first waiter is a writer that waits for readers. */
+    private @Nullable WriterMark mark;
+    /** That of the first waiter at the last decision. */
+    private @Nullable Sharing wanted;
     /** The key is the holder's, and no change of it is known. */
     private boolean held;
     /** Present while Redis owes an answer. */
@@ -79,6 +85,8 @@ final class LockEntry {
                 steps.then(waiter::abandoned);
             } else if (waiter.isRefused()) {
                 steps.then(() -> waiter.unavailable(Unavailable.closed(waiter.key())));
+            } else if (holders.areIncompatibleWith(waiter)) {
+                end(waiter, waiter.otherKind());
             } else {
                 held &= waiters.size() > 0; // so that the first one asks, and learns how long the lease lasts
                 waiters.add(waiter);
@@ -104,19 +112,20 @@ final class LockEntry {
             }
             attempt = null;
             AcquireReply reply = answer.reply();
-            Waiter next = reply.acquired() ? recipient(answered) : null;
-            if (next != null) {
+            int granted = grant(answered, answer);
+            answered.releaseUnused(granted, answer, steps);
+            if (granted > 0) {
                 redisAnswered();
-                grant(next, answered, answer, now);
+                acquired(reply, now);
             } else if (reply.acquired()) {
-                release(answered, answer.resent());
                 checkTimeoutsBy(now); // a lease that is always over before its answer is no answer
                 wakeUps().askAgain(now);
+            } else if (reply.detail() == AcquireReply.Detail.OTHER_KIND) {
+                redisAnswered();
+                refuseKind(answered.waiter(), now);
             } else {
                 redisAnswered();
-                if (answer.resent()) {
-                    release(answered, true); // an earlier copy may still run
-                }
+                noteReaders(answered.waiter(), reply.detail() == AcquireReply.Detail.READERS);
                 busy(answered.waiter(), reply.holderRemaining(), now);
             }
         });
@@ -151,7 +160,7 @@ final class LockEntry {
         on(now -> {
             if (attempt == unanswered) {
                 attempt = null;
-                release(unanswered, true);
+                steps.send(unanswered::releaseAll);
                 wakeUps().askAgain(now);
             }
         });
@@ -163,13 +172,13 @@ final class LockEntry {
      */
     boolean workEnded(HolderRelease release) {
         return on(now -> {
-            Waiter next = holder == release.held() && !table.closing().isClosed() ? waiters.first() : null;
+            Waiter next = holders.oldest() == release.held() && !table.closing().isClosed() ? waiters.first() : null;
             HeldLease lease = next == null ? null : release.held().handOnTo(next.options());
             if (lease == null) {
                 steps.send(release::releaseKey);
                 return;
             }
-            holder = lease;
+            holders.replaceBy(lease);
             next.countAttempt();
             waiters.remove(next);
             steps.send(() -> release.handedOnTo(lease));
@@ -179,8 +188,10 @@ final class LockEntry {
 
     void releaseSent(HeldLease lease) {
         on(now -> {
-            if (holder == lease || holder == null) { // else it was lost before, and another lease has the key
-                holder = null;
+            if (!holders.remove(lease) && holders.keepOut(waiters.first())) {
+                return; // it was lost before, and another lease has the key
+            }
+            if (!holders.keepOut(waiters.first())) {
                 held = false;
                 if (waiters.size() > 0) {
                     wakeUps().released(now, attempt != null, table.queues().isAvailable(key));
@@ -195,7 +206,7 @@ final class LockEntry {
      */
     void releaseAnswered() {
         on(now -> {
-            if (holder == null && attempt == null) {
+            if (!holders.keepOut(waiters.first()) && attempt == null) {
                 wakeUps().changed(now, false);
             }
         });
@@ -203,8 +214,8 @@ final class LockEntry {
 
     void expirySet(String value, Validity validity) {
         on(now -> {
-            if (holder != null && holder.owned().value().equals(value)) {
-                HeldLease lease = holder;
+            HeldLease lease = holders.oldest();
+            if (lease != null && lease.owned().value().equals(value)) {
                 steps.then(() -> lease.expirySet(validity));
             }
         });
@@ -212,19 +223,33 @@ final class LockEntry {
 
     void lost(HeldLease lease) {
         on(now -> {
-            if (holder == lease) {
-                holder = null;
+            if (holders.remove(lease)) {
+                checkOldest();
                 mayBeFree(now);
             }
         });
     }
 
-    /** The key has changed, or may have. */
+    /** The key has changed. */
     void changed() {
         on(now -> {
-            if (holder != null) {
-                steps.then(holder::keyChanged);
-            }
+            checkOldest();
+            mayBeFree(now);
+        });
+    }
+
+    /** A shared key changes all the time. The oldest holder checks for all, and its loss makes the next one check. */
+    private void checkOldest() {
+        HeldLease oldest = holders.oldest();
+        if (oldest != null) {
+            steps.then(oldest::keyChanged);
+        }
+    }
+
+    /** Changes may have been missed, or undone by a failover. */
+    void mayHaveChanged() {
+        on(now -> {
+            holders.all().forEach(holder -> steps.then(holder::keyChanged));
             mayBeFree(now);
         });
     }
@@ -261,25 +286,23 @@ final class LockEntry {
         on(now -> {
             waiters.all().stream().filter(Waiter::isRefused)
                     .forEach(waiter -> unavailable(waiter, Unavailable.CLOSED, mayHaveAcquired(waiter)));
-            if (holder != null && table.closing().isClosed()) {
-                steps.then(holder::close);
+            if (table.closing().isClosed()) {
+                holders.all().forEach(holder -> steps.then(holder::close));
             }
         });
     }
 
     /** Shows the holder and the waiters. Only reads, and holds the monitor for no longer than an event does. */
-    void inspect(Consumer<HeldLease> holders, ObjIntConsumer<Waiter> waiting) {
-        HeldLease lease;
+    void inspect(Consumer<HeldLease> holding, ObjIntConsumer<Waiter> waiting) {
+        List<HeldLease> leases;
         Waiter first;
         int callers;
         synchronized (this) {
-            lease = holder;
+            leases = holders.all();
             first = waiters.first();
             callers = waiters.size();
         }
-        if (lease != null && lease.lease().isHeld()) {
-            holders.accept(lease);
-        }
+        leases.stream().filter(lease -> lease.lease().isHeld()).forEach(holding);
         if (first != null) {
             waiting.accept(first, callers);
         }
@@ -314,7 +337,7 @@ final class LockEntry {
     private void endOrShrink(long now) {
         timer.dispose();
         timerNanos = LockTable.NEVER;
-        if (holder == null) {
+        if (holders.oldest() == null) {
             gone = true;
             turn.entryEnded(now);
             table.queues().remember(key, turn);
@@ -342,6 +365,7 @@ final class LockEntry {
         if (first != null && (first.hasRetried() || first.mayWait(now))) {
             turn.want(table.queues(), first, now, steps, () -> on(later -> { }));
         }
+        markForWriter(first, now); // before the attempt, which the mark of a writer that has left would keep out
         if (first != null && isQueued(now)) {
             if (turn.endRun()) {
                 wakeUps().queued(now);
@@ -354,6 +378,8 @@ final class LockEntry {
             attemptDue(due, now);
         }
         first = waiters.first();
+        markForWriter(first, now);
+        askIfOfAnotherKind(first, now);
         if (first != null) {
             if (waiters.isIdle(first) && !isWatchedHere()) {
                 waiters.schedule(first, first.nextDueNanos(now));
@@ -367,9 +393,45 @@ final class LockEntry {
         }
     }
 
+    /** What has kept the last waiter out may let this one in. */
+    private void askIfOfAnotherKind(@Nullable Waiter first, long now) {
+        Sharing before = wanted;
+        wanted = first == null ? null : first.sharing();
+        if (before != null && wanted != null && !wanted.equals(before) && !holders.keepOut(first)
+                && (attempt == null || attempt.waiter() != first)) {
+            wakeUps().changed(now, attempt != null);
+        }
+    }
+
+    private void noteReaders(Waiter asked, boolean readers) {
+        if (readers && mark == null) {
+            mark = new WriterMark(asked, () -> on(this::mayBeFree));
+        } else if (!readers && !asked.sharing().isShared()) {
+            mark = null; // a writer has replaced it
+        }
+    }
+
+    private void markForWriter(@Nullable Waiter first, long now) {
+        if (first != null && !first.sharing().isShared() && holders.areReaders()) {
+            noteReaders(first, true);
+        }
+        if (mark == null) {
+            return;
+        }
+        if (first == null || first.sharing().isShared()) {
+            mark.remove(steps);
+            mark = null;
+        } else if (turn.isBehind() && turn.mustWait(now)) {
+            mark.remove(steps); // those ahead may be readers
+        } else if (mark.isSet() || first.hasWaited() && !turn.mustWait(now)) {
+            mark.keep(now, steps);
+        }
+    }
+
     /** Whether other processes come first. Waiters that are owed an answer get it all the same. */
     private boolean isQueued(long now) {
-        return holder == null && attempt == null && timeouts == null && turn.mustWait(now) && !waiters.isAnyAwaiting();
+        return !holders.keepOut(waiters.first()) && attempt == null && timeouts == null && turn.mustWait(now)
+                && !waiters.isAnyAwaiting();
     }
 
     /** An attempt is due by the waiter's own schedule. */
@@ -403,7 +465,11 @@ final class LockEntry {
 
     /** Whether the holder is in this process, and the server would report a change of the key. */
     private boolean isWatchedHere() {
-        return held && table.isWatched(key);
+        return isHeldHere() && table.isWatched(key);
+    }
+
+    private boolean isHeldHere() {
+        return held && holders.keepOut(waiters.first());
     }
 
     private void ask(Waiter first, long now) {
@@ -411,7 +477,7 @@ final class LockEntry {
         if (timeouts == null) {
             timeouts = new CommandTimeouts(now, waiters);
         }
-        Attempt made = new Attempt(this, first, timeouts.left(first, now));
+        Attempt made = new Attempt(this, first, waiters.servedWith(first), timeouts.left(first, now));
         attempt = made;
         // Several waiters go first: each new attempt has only the rest of a timeout, and would never reach the front.
         boolean urgent = waiters.size() > 1 || turn.place() != null;
@@ -420,7 +486,7 @@ final class LockEntry {
 
     /** Sets the one timer of the key. A timer that is too early is not moved: it is set again when it fires. */
     private void sleep(long now) {
-        long untilNanos = waiters.nextDueNanos();
+        long untilNanos = Math.min(waiters.nextDueNanos(), mark == null ? LockTable.NEVER : mark.renewalNanos());
         if (attempt == null && !isQueued(now)) {
             untilNanos = Math.min(untilNanos, wakeUps().nextNanos());
         }
@@ -461,23 +527,53 @@ final class LockEntry {
         return first != null && HeldLease.serves(asked.options(), first.options()) ? first : null;
     }
 
-    private void grant(Waiter waiter, Attempt successful, Answer<AcquireReply> answer, long now) {
-        HeldLease earlier = holder;
-        if (earlier != null) {
-            steps.then(earlier::takenOver); // it has lost its key and does not know it yet
+    /** Returns how many of the acquired leases have found a waiter. */
+    private int grant(Attempt answered, Answer<AcquireReply> answer) {
+        for (int index = 0; index < answer.reply().leases(); index++) {
+            Waiter waiter = recipient(answered);
+            if (waiter == null) {
+                return index;
+            }
+            HeldLease lease = answered.lease(index, waiter, answer);
+            holders.add(lease, steps);
+            waiters.remove(waiter);
+            steps.then(() -> waiter.granted(lease));
         }
-        HeldLease lease = successful.lease(waiter, answer);
-        holder = lease;
+        return answer.reply().leases();
+    }
+
+    private void acquired(AcquireReply reply, long now) {
+        boolean roomLeft = reply.detail() == AcquireReply.Detail.ROOM_LEFT || holders.areReaders();
         held = true;
+        if (!holders.areReaders()) {
+            mark = null; // the lease has replaced it
+        }
         wakeUps().acquired(now);
-        turn.acquired(now, steps);
-        waiters.remove(waiter);
-        steps.then(() -> waiter.granted(lease));
-        waiters.takeAwaiting().forEach(other -> fruitless(other, now));
+        turn.acquired(now, roomLeft, steps);
+        if (roomLeft && !isHeldHere()) {
+            wakeUps().askAgain(now);
+            return;
+        }
+        for (Waiter other : waiters.takeAwaiting()) {
+            if (isHeldHere() || other.mayWait(now) && turn.mustWait(now)) {
+                fruitless(other, now);
+            } else {
+                waiters.await(other);
+            }
+        }
+        if (!isHeldHere()) {
+            wakeUps().askAgain(now); // a permit may have been released meanwhile
+        }
+    }
+
+    private void refuseKind(Waiter asked, long now) {
+        waiters.all().stream().filter(waiter -> waiter.sharing().isCompatibleWith(asked.sharing()))
+                .forEach(waiter -> end(waiter, waiter.otherKind()));
+        wakeUps().askAgain(now);
     }
 
     private void busy(Waiter asked, @Nullable Duration holderRemaining, long now) {
-        held = holder != null;
+        held = holders.keepOut(asked);
         if (!held) {
             turn.heldElsewhere();
             if (wakeUps().askedAfterChange()) {
@@ -495,6 +591,9 @@ final class LockEntry {
             if (mayBeFree && waiter == first) {
                 waiters.await(waiter); // the answer is to a caller who has left, and may be from before this one came
                 wakeUps().askAgain(now);
+            } else if (isFirstUnansweredBy(asked)) {
+                waiters.await(waiter);
+                wakeUps().askAgain(now);
             } else if (!held && Duration.ZERO.equals(holderRemaining) && waiter.repeatsLastAttempt(now)) {
                 waiters.await(waiter); // the key is free by now, as after a split vote
             } else {
@@ -503,17 +602,23 @@ final class LockEntry {
         }
     }
 
+    /** Whether the first waiter may fit although this one did not. */
+    private boolean isFirstUnansweredBy(Waiter asked) {
+        Waiter first = waiters.first();
+        return first != null && !first.sharing().equals(asked.sharing()) && !holders.keepOut(first);
+    }
+
     /** An attempt by the waiter's own schedule was busy, or was not worth sending. */
     private void fruitless(Waiter waiter, long now) {
         boolean waits = waiter.mayWait(now);
         steps.then(waiter.busy(waits));
         if (!waits) {
             waiters.remove(waiter);
-            HeldLease here = held ? holder : null;
+            HeldLease here = held && holders.keepOut(waiter) ? holders.oldest() : null;
             Duration elsewhere = wakeUps().holderRemaining(now);
             steps.then(() -> waiter.notAcquired(here == null ? elsewhere : here.lease().remaining(),
                     here == null ? null : here.heldFor()));
-        } else if (waiter.retriesWithoutEnd() && table.isWatched(key) && (held || waiter != waiters.first())) {
+        } else if (waiter.retriesWithoutEnd() && table.isWatched(key) && (isHeldHere() || waiter != waiters.first())) {
             waiters.idle(waiter, waiter.endNanos()); // its attempts would not be sent, and their number has no limit
         } else {
             waiters.schedule(waiter, waiter.nextDueNanos(now));
@@ -522,22 +627,19 @@ final class LockEntry {
 
     /**
      * Fails the waiters that shared a refused attempt. If it was for a fencing token, that alone may have been refused:
-     * waiters that want none go on.
+     * waiters that want none go on, as do those that want fewer replicas.
      */
     private void refuseOthers(Waiter asked, Throwable failure) {
         boolean onlyFenced = asked.options().isFenced() && failure instanceof StoreFailure store
                 && !store.outcomeUnknown();
         for (Waiter waiter : waiters.takeAwaiting()) {
-            if (onlyFenced && !waiter.options().isFenced()) {
+            if (onlyFenced && !waiter.options().isFenced()
+                    || waiter.options().replicas() < asked.options().replicas()) {
                 waiters.await(waiter);
             } else {
                 end(waiter, Unavailable.unavailable(waiter.key(), failure));
             }
         }
-    }
-
-    private void release(Attempt successful, boolean copyMayFollow) {
-        steps.send(() -> successful.release(copyMayFollow));
     }
 
     private void redisAnswered() {

@@ -172,7 +172,7 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
 
     @Override
     public void mayHaveChanged(Predicate<String> keysOnTheWire) {
-        of(keysOnTheWire).forEach(LockEntry::changed);
+        of(keysOnTheWire).forEach(LockEntry::mayHaveChanged);
     }
 
     @Override

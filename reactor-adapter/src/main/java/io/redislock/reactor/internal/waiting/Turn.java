@@ -35,6 +35,8 @@ final class Turn {
     /** Whether one was seen since the last run began. */
     private boolean metRival;
     private boolean running;
+    /** The last grant left room for further readers or permits, which then need no order. */
+    private boolean roomLeft;
     /** When the run began, or the entry ended. */
     private long sinceNanos;
     /** When the queue was last looked at, or a rival had been seen. */
@@ -68,6 +70,9 @@ final class Turn {
 
     /** A caller waits, or is about to ask: joins the queue, or looks at it, if it is time to. */
     void want(ProcessQueues queues, Waiter first, long now, Steps steps, Runnable onChange) {
+        if (roomLeft && first.sharing().isShared()) {
+            return;
+        }
         String key = first.key().onTheWire();
         if (contended && isWithinRun(now) && first.beganAfter(sinceNanos)) {
             sinceNanos = now - RUN_NANOS; // the others were there before this caller
@@ -148,13 +153,19 @@ final class Turn {
     }
 
     void heldElsewhere() {
+        roomLeft = false;
         running = false;
         contended = true;
         metRival = true;
     }
 
     /** This process has acquired the lock. That begins a run, unless it belongs to the last one. */
-    void acquired(long now, Steps steps) {
+    void acquired(long now, boolean withRoomLeft, Steps steps) {
+        roomLeft = withRoomLeft;
+        if (roomLeft) {
+            leave(steps);
+            return;
+        }
         if (isWithinRun(now) || running && place != null && place.state() != Place.State.FIRST) {
             return;
         }

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.waiting;
 
+import io.redislock.reactor.internal.holding.HeldLease;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -23,6 +24,8 @@ import org.jspecify.annotations.Nullable;
  */
 final class WaitQueue {
 
+    /** Bounds the time of one script, and the releases after an attempt without an answer. */
+    private static final int MOST_IN_ONE_ATTEMPT = 64;
     private static final Comparator<Waiter> BY_DUE_TIME = Comparator.<Waiter>comparingLong(waiter -> waiter.dueNanos)
             .thenComparingInt(waiter -> waiter.number);
     /** The due time of waiters that await the answer to an attempt: sorts them behind all others. */
@@ -94,6 +97,17 @@ final class WaitQueue {
 
     @Nullable Waiter first() {
         return first;
+    }
+
+    /** For how many waiters, from this one on, a single attempt can ask. Each fencing token needs its own. */
+    int servedWith(Waiter head) {
+        int most = head.options().isFenced() ? 1 : Math.min(MOST_IN_ONE_ATTEMPT, head.sharing().limit());
+        int served = 1;
+        for (Waiter waiter = head.next; served < most && waiter != null
+                && HeldLease.serves(head.options(), waiter.options()); waiter = waiter.next) {
+            served++;
+        }
+        return served;
     }
 
     /** No waiter has a shorter command timeout than this. */

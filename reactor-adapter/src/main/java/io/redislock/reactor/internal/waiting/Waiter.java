@@ -4,6 +4,7 @@ import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.LockKey;
+import io.redislock.internal.protocol.Sharing;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.LockEnvironment;
@@ -109,6 +110,17 @@ public final class Waiter extends Mono<HeldLease> {
         return key;
     }
 
+    Sharing sharing() {
+        return key.sharing();
+    }
+
+    /** The error for a key that is in use as a kind that does not mix with this one. */
+    IllegalStateException otherKind() {
+        return new IllegalStateException("The key " + WireText.shown(key.name())
+                + (options.permits().isPresent() ? " has no permits: it is held as an ordinary lock or a read lock"
+                        : " cannot be locked: it is held with permits") + ". Give a semaphore a key of its own");
+    }
+
     LockOptions options() {
         return options;
     }
@@ -149,6 +161,11 @@ public final class Waiter extends Mono<HeldLease> {
     /** When the wait ends, even if retries are left. */
     long endNanos() {
         return endNanos;
+    }
+
+    /** Whether it has found the lock busy, and did not give up at once. */
+    boolean hasWaited() {
+        return waitingReported;
     }
 
     boolean hasRetried() {

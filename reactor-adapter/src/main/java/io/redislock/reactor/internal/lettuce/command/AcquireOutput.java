@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.lettuce.command;
 import io.lettuce.core.codec.StringCodec;
 import io.lettuce.core.output.CommandOutput;
 import io.lettuce.core.output.IntegerOutput;
+import io.redislock.internal.protocol.Sharing;
 import java.nio.ByteBuffer;
 import org.jspecify.annotations.Nullable;
 
@@ -17,6 +18,9 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  */
 final class AcquireOutput extends CommandOutput<String, String, Long> {
+
+    /** Stands for an error, so that the script is sent, which can read the value of a shared key. */
+    static final String SHARED = "The key has readers or permits";
 
     private static final long ACQUIRED = -3;
     private static final long NO_EXPIRY = -1;
@@ -39,7 +43,11 @@ final class AcquireOutput extends CommandOutput<String, String, Long> {
     /** @param holder the value that the key had; {@code null} when it was absent */
     @Override
     public void set(@Nullable ByteBuffer holder) {
-        acquired = holder == null || token.equals(codec.decodeValue(holder));
+        String value = holder == null ? token : codec.decodeValue(holder);
+        acquired = token.equals(value);
+        if (value.startsWith(Sharing.VALUE_PREFIX)) {
+            setError(SHARED);
+        }
     }
 
     @Override

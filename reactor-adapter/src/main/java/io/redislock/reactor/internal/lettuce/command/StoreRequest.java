@@ -208,6 +208,9 @@ public abstract class StoreRequest<R> {
         @Override
         public @Nullable StoreCommand<Long> reworded(StoreCommand<Long> refused, String error,
                 StoreCommand.Listener<Long> listener) {
+            if (error.equals(AcquireOutput.SHARED)) {
+                return script.command(listener);
+            }
             boolean unknown = error.startsWith("ERR ");
             if (refused.getType() != CommandType.SET || !unknown && NO_WRITES.stream().noneMatch(error::startsWith)) {
                 return script.reworded(refused, error, listener);

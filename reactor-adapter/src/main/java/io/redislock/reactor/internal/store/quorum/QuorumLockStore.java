@@ -130,7 +130,7 @@ public final class QuorumLockStore implements LockStore {
                     // The caller repeats it, with another token: a release of this one may still be under way.
                     return retreat(votes, AcquireReply::acquired, failure -> failure.over().thenReturn(true), key,
                             token.value(), timeout)
-                            .flatMap(free -> votes.answer(AcquireReply.busy(free ? Duration.ZERO : untilFree(votes))));
+                            .flatMap(free -> votes.answer(free ? AcquireReply.busy(Duration.ZERO) : busy(votes)));
                 });
     }
 
@@ -173,6 +173,11 @@ public final class QuorumLockStore implements LockStore {
     private static Duration anyPause(long roundTripMillis, Duration timeout) {
         long longest = Math.min(share(timeout).toNanos(), TimeUnit.MILLISECONDS.toNanos(2 * roundTripMillis));
         return Duration.ofNanos(ThreadLocalRandom.current().nextLong(Math.max(MOMENT.toNanos(), longest)));
+    }
+
+    private AcquireReply busy(Votes<AcquireReply> votes) {
+        return votes.count(AcquireReply.HELD_BY_READERS::equals) > 0 ? AcquireReply.HELD_BY_READERS
+                : AcquireReply.busy(untilFree(votes));
     }
 
     private @Nullable Duration untilFree(Votes<AcquireReply> votes) {

@@ -1,0 +1,129 @@
+-- A key with several leases: readers or permits. It is one string, so that it migrates as a whole and is busy for
+-- clients that know only ordinary locks:
+--
+--   redislock:shared:readers 00000000030000:<owner> 00000000030250:<owner>
+--
+-- Leases have a fixed width and are sorted by deadline. The key expires with the last one, so its PTTL tells the time
+-- on the scale of the deadlines. Unlike TIME, that needs no further permission and survives a move to another clock.
+local key, operation, header, expiry, owners = KEYS[1], ARGV[1], ARGV[2], tonumber(ARGV[3]), ARGV[4]
+local WIDTH, OWNER = 48, 32
+
+local stored = redis.call('GET', key) or header
+local life = redis.call('PTTL', key)
+if string.sub(stored, 1, #header) ~= header then
+  if operation ~= 'acquire' then
+    return operation == 'take' and 0 or -1
+  end
+  -- A value without expiry is no lease of any kind: it blocks the key.
+  local permits = 'redislock:shared:permits'
+  if life >= 0 and (header == permits or string.sub(stored, 1, #permits) == permits) then
+    return -2 ^ 54
+  end
+  return life
+end
+
+local function deadlineAt(text, at)
+  return tonumber(string.sub(text, at + 1, at + 14))
+end
+
+local keyEnd = life >= 0 and deadlineAt(stored, #stored - WIDTH + 1)
+local now = keyEnd and keyEnd - life or 0
+local live = #header + 1
+while live < #stored and deadlineAt(stored, live) <= now do
+  live = live + WIDTH
+end
+local value = live == #header + 1 and stored or header .. string.sub(stored, live)
+
+local function find(owner)
+  local colon = string.find(value, ':' .. owner, #header, true)
+  return colon and colon - 15
+end
+
+local function add(list)
+  local at = #value
+  while at > #header and deadlineAt(value, at - WIDTH + 1) > now + expiry do
+    at = at - WIDTH
+  end
+  local deadline = string.format(' %014.0f:', now + expiry)
+  local leases = deadline .. table.concat(list, deadline)
+  value = at == #value and value .. leases or string.sub(value, 1, at) .. leases .. string.sub(value, at + 1)
+end
+
+local function save()
+  if value == header then
+    return redis.call('DEL', key)
+  end
+  local last = deadlineAt(value, #value - WIDTH + 1)
+  local kept = last == keyEnd and not redis.pcall('SET', key, value, 'KEEPTTL').err
+  if not kept then
+    local millis = string.format('%.0f', last - now)
+    if operation ~= 'acquire' then
+      -- A server that is out of memory accepts SET only from a script that has written already.
+      redis.call('PEXPIRE', key, millis)
+    end
+    redis.call('SET', key, value, 'PX', millis)
+  end
+  -- The read keeps the key watched, see acquire.
+  redis.call('PTTL', key)
+end
+
+-- release, extend and prolong answer as the scripts of those names. take is prolong for a lease that may be missing.
+if operation ~= 'acquire' then
+  local at = find(owners)
+  if not at and operation ~= 'take' then
+    return 0
+  end
+  if at then
+    if (operation == 'prolong' or operation == 'take') and deadlineAt(value, at) >= now + expiry then
+      return 1
+    end
+    value = string.sub(value, 1, at - 1) .. string.sub(value, at + WIDTH)
+  end
+  if operation ~= 'release' then
+    add({owners})
+  end
+  save()
+  return 1
+end
+
+-- acquire admits the owners in order while they fit. One that an earlier copy of the command has admitted counts once.
+local writer = find('a-writer-waits')
+local free = writer and 0 or tonumber(ARGV[5]) - (#value - #header) / WIDTH
+local admitted, new = 0, {}
+for at = 1, #owners, OWNER do
+  local owner = string.sub(owners, at, at + OWNER - 1)
+  if not find(owner) then
+    if #new >= free then
+      break
+    end
+    new[#new + 1] = owner
+  end
+  admitted = admitted + 1
+end
+if admitted == 0 then
+  return deadlineAt(value, writer or #header + 1 - free * WIDTH) - now
+end
+
+-- A fencing token is minted as in acquire_fenced, before anything is taken.
+local token, retention
+if KEYS[2] then
+  local last = redis.call('GET', KEYS[2]) or '0'
+  if not string.match(last, '^%d+$') then
+    return redis.error_reply('ERR the last fencing token is no number')
+  end
+  local time = redis.call('TIME')
+  token = math.max(last + 1, time[1] * 1000000 + time[2])
+  if token >= 2 ^ 53 then
+    return redis.error_reply('ERR the last fencing token is the greatest there can be')
+  end
+  retention = math.max(redis.call('PTTL', KEYS[2]), tonumber(ARGV[6]))
+end
+if #new > 0 then
+  add(new)
+  save()
+end
+if token then
+  redis.call('SET', KEYS[2], string.format('%.0f', token), 'PX', string.format('%.0f', retention))
+  return -token
+end
+return -2 * admitted - (#new < free and 1 or 0)

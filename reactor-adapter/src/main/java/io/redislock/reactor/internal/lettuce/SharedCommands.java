@@ -1,0 +1,38 @@
+package io.redislock.reactor.internal.lettuce;
+
+import io.redislock.internal.protocol.AcquireReply;
+import io.redislock.internal.protocol.LockKey;
+import io.redislock.internal.protocol.LockScript;
+import io.redislock.reactor.internal.lettuce.command.StoreRequest;
+import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.StoreCall;
+import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.Fencing;
+import java.time.Duration;
+import java.util.List;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+import reactor.core.publisher.Mono;
+
+/** The commands for readers and permits: the operations of {@link LockScript#SHARED}. */
+record SharedCommands(Connections connections) {
+
+    /** @param owners one or more tokens without a separator; only one with fencing */
+    Mono<Answer<AcquireReply>> acquire(LockKey key, String owners, Duration expiry, @Nullable Fencing fencing,
+            Duration timeout) {
+        String[] values = {"acquire", key.sharing().header(), Long.toString(expiry.toMillis()), owners,
+            Integer.toString(key.sharing().limit()),
+            fencing == null ? "" : Long.toString(fencing.retention().toMillis())};
+        List<String> companions = fencing == null ? List.of() : List.of(key.companion());
+        Function<Long, AcquireReply> parser = fencing == null ? AcquireReply::parseShared : AcquireReply::parse;
+        return new StoreCall<>(connections, StoreRequest.script(LockScript.SHARED, key.onTheWire(), companions, values),
+                parser, timeout);
+    }
+
+    <T> Mono<Answer<T>> onLease(String operation, Function<Long, T> parser, LockKey key, String owner, Duration expiry,
+            Duration timeout) {
+        String[] values = {operation, key.sharing().header(), Long.toString(expiry.toMillis()), owner};
+        return new StoreCall<>(connections, StoreRequest.script(LockScript.SHARED, key.onTheWire(), values), parser,
+                timeout);
+    }
+}
