@@ -25,6 +25,7 @@ import java.util.function.LongFunction;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
 
 /** Redis: commands for a key that are sent in order run in order. */
 public final class LettuceLockStore implements LockStore {
@@ -56,7 +57,7 @@ public final class LettuceLockStore implements LockStore {
     @Override
     public @Nullable QueueStore queue(String keyOnTheWire) {
         PrimaryConnection server = connections.to(keyOnTheWire);
-        return server.isWatched() && server.isConnected() ? new LettuceQueueStore(connections) : null;
+        return server.isWatched() && server.isConnected() ? new LettuceQueueStore(connections, Context.empty()) : null;
     }
 
     @Override

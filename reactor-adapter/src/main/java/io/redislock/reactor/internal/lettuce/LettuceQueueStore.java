@@ -10,11 +10,17 @@ import io.redislock.reactor.internal.store.QueueStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import java.util.Optional;
 import reactor.core.publisher.Mono;
+import reactor.util.context.ContextView;
 
 /** Uses only commands that locks need anyway, each on one key. */
-record LettuceQueueStore(Connections connections) implements QueueStore {
+record LettuceQueueStore(Connections connections, ContextView context) implements QueueStore {
 
     private static final String LIFE_MILLIS = Long.toString(LIFE.toMillis());
+
+    @Override
+    public QueueStore in(ContextView caller) {
+        return new LettuceQueueStore(connections, caller);
+    }
 
     @Override
     public Mono<Answer<Optional<String>>> swap(String key, String value) {
@@ -40,7 +46,7 @@ record LettuceQueueStore(Connections connections) implements QueueStore {
 
     private <R> Mono<Answer<R>> call(StoreRequest<R> request) {
         StoreFailure unreachable = connections.to(request.key()).unreachable();
-        return unreachable == null ? new StoreCall<>(connections, request, reply -> reply, LIFE)
-                : Mono.error(unreachable);
+        return unreachable != null ? Mono.error(unreachable)
+                : new StoreCall<R, R>(connections, request, reply -> reply, LIFE).contextWrite(context);
     }
 }

@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.store;
 import java.time.Duration;
 import java.util.Optional;
 import reactor.core.publisher.Mono;
+import reactor.util.context.ContextView;
 
 /**
  * Short-lived keys for the queue between processes. No lock depends on them. Each {@code Mono} fails as those of
@@ -12,6 +13,9 @@ public interface QueueStore {
 
     /** How long a key lives after it was written or kept. */
     Duration LIFE = Duration.ofMillis(2400);
+
+    /** The same store, whose commands see this context: they belong to the trace of the caller that waits. */
+    QueueStore in(ContextView context);
 
     /** Sets the key, and emits what it held. */
     Mono<Answer<Optional<String>>> swap(String key, String value);

@@ -577,7 +577,7 @@ final class LockEntry {
         if (!held) {
             turn.heldElsewhere();
             if (wakeUps().askedAfterChange()) {
-                turn.lostRace(table.queues(), key, now, steps);
+                turn.lostRace(table.queues(), asked, now, steps);
             }
         }
         wakeUps().busy(now, holderRemaining, held, asked.options().retryDelay());

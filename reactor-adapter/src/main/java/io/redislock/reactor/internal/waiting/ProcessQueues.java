@@ -62,14 +62,15 @@ final class ProcessQueues {
     }
 
     /** A place that has not joined yet, and that counts until {@link #left}; {@code null} without a queue. */
-    @Nullable Place newPlace(String key, Runnable onRival, Runnable onChange) {
+    @Nullable Place newPlace(Waiter waiter, Runnable onRival, Runnable onChange) {
+        String key = waiter.key().onTheWire();
         QueueStore queue = storeOf(key);
         if (queue == null) {
             return null;
         }
         places.incrementAndGet();
         closing.begin();
-        return new Place(this, queue, key, process + joins.incrementAndGet(), onRival, onChange);
+        return new Place(this, queue.in(waiter.context()), key, process + joins.incrementAndGet(), onRival, onChange);
     }
 
     void left() {
@@ -78,10 +79,11 @@ final class ProcessQueues {
     }
 
     /** Runs something if another process was the last to join the queue. */
-    void ifOthersJoined(String key, Runnable then) {
+    void ifOthersJoined(Waiter waiter, Runnable then) {
+        String key = waiter.key().onTheWire();
         QueueStore queue = storeOf(key);
         if (queue != null) {
-            queue.read(tail(key)).subscribe(
+            queue.in(waiter.context()).read(tail(key)).subscribe(
                     tail -> tail.reply().filter(this::isForeign).ifPresent(id -> then.run()),
                     this::failed);
         }

@@ -73,12 +73,11 @@ final class Turn {
         if (roomLeft && first.sharing().isShared()) {
             return;
         }
-        String key = first.key().onTheWire();
         if (contended && isWithinRun(now) && first.beganAfter(sinceNanos)) {
             sinceNanos = now - RUN_NANOS; // the others were there before this caller
         }
         if (now >= joinNanos()) {
-            place = queues.newPlace(key, () -> contended = true, onChange);
+            place = queues.newPlace(first, () -> contended = true, onChange);
             if (place != null) {
                 steps.send(place::join);
             }
@@ -87,7 +86,7 @@ final class Turn {
             metRival = true;
         } else if (place == null && !running && now - lookedNanos > LOOK_NANOS) {
             lookedNanos = now;
-            steps.send(() -> queues.ifOthersJoined(key, () -> contended = true));
+            steps.send(() -> queues.ifOthersJoined(first, () -> contended = true));
         }
     }
 
@@ -96,7 +95,7 @@ final class Turn {
      * may no longer be behind it: its node has expired, or its successor has died. So it takes a second place, at the
      * back. It keeps the first, because a holder's renewals look the same.
      */
-    void lostRace(ProcessQueues queues, String key, long now, Steps steps) {
+    void lostRace(ProcessQueues queues, Waiter first, long now, Steps steps) {
         if (place == null || place.state() != Place.State.FIRST) {
             return;
         }
@@ -106,7 +105,7 @@ final class Turn {
         if (lostRaces < MOST_LOST_RACES || now - losingSinceNanos <= LOOK_NANOS) {
             return;
         }
-        Place atTheBack = queues.newPlace(key, () -> { }, () -> { });
+        Place atTheBack = queues.newPlace(first, () -> { }, () -> { });
         if (atTheBack != null) {
             steps.send(atTheBack::join);
             leaveSecondPlace(steps);
