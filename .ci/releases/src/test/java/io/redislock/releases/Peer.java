@@ -1,12 +1,5 @@
 package io.redislock.releases;
 
-import java.io.BufferedReader;
-import java.io.InputStreamReader;
-import java.io.PrintStream;
-import java.time.Duration;
-import java.util.Map;
-import java.util.concurrent.ConcurrentHashMap;
-
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.api.async.RedisAsyncCommands;
 import io.redislock.LockListener;
@@ -14,6 +7,12 @@ import io.redislock.LockOptions;
 import io.redislock.reactor.FencedWrites;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import java.io.BufferedReader;
+import java.io.InputStreamReader;
+import java.io.PrintStream;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Flux;
@@ -99,6 +98,10 @@ final class Peer {
     }
 
     private static LockOptions options(String kind) {
-        return kind.equals("fenced") ? PATIENT.fenced() : PATIENT;
+        return switch (kind) {
+            case "fenced" -> PATIENT.fenced();
+            case "read" -> PATIENT.readLock(); // asked of the current code only
+            default -> PATIENT;
+        };
     }
 }

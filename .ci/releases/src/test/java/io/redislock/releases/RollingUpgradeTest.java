@@ -1,20 +1,16 @@
 package io.redislock.releases;
 
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.params.provider.Arguments.arguments;
-
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.api.sync.RedisCommands;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.RedisServer;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
-
-import io.lettuce.core.RedisClient;
-import io.lettuce.core.api.sync.RedisCommands;
-import io.redislock.testsupport.Await;
-import io.redislock.testsupport.EmbeddedRedis;
-import io.redislock.testsupport.RedisServer;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -22,6 +18,9 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.params.provider.Arguments.arguments;
 
 /** A process of each release and one of the current code share a Redis, as they do during an upgrade. */
 class RollingUpgradeTest {
@@ -77,6 +76,19 @@ class RollingUpgradeTest {
             assertThat(other.call("try", key, "fenced")).isEqualTo("busy");
             assertThat(holder.call("extend", key)).isEqualTo("true");
             assertThat(holder.call("release", key)).isEqualTo("true");
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"plain", "fenced"})
+    void lockOfAReleaseIsTheWriteLock(String kind) {
+        for (PeerProcess release : PEERS.subList(1, PEERS.size())) {
+            assertThat(current.call("try", key, "read")).isEqualTo("acquired");
+            assertThat(release.call("try", key, kind)).isEqualTo("busy");
+            assertThat(current.call("release", key)).isEqualTo("true");
+            assertThat(release.call("try", key, kind)).isEqualTo("acquired");
+            assertThat(current.call("try", key, "read")).isEqualTo("busy");
+            assertThat(release.call("release", key)).isEqualTo("true");
         }
     }
 

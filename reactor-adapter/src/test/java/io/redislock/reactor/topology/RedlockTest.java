@@ -17,6 +17,7 @@ import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.Rounds;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
@@ -58,6 +59,21 @@ class RedlockTest {
         }
         assertThat(lock.release().block(Await.PATIENCE)).isTrue();
         Await.until("it is released on all", () -> servers.keys() == 0);
+    }
+
+    @Test
+    void readersShareAMajorityAndPermitsAreRefused() {
+        ReactiveRedisLocks locks = servers.locks(builder -> builder.defaults(PATIENT.readLock()));
+        ReactiveRedisLocks others = servers.locks(builder -> builder.defaults(PATIENT.waitAtMost(Await.PATIENCE)));
+        List<RedisLock> readers = Flux.range(0, 3).flatMap(i -> locks.acquire(key)).collectList().block(Await.PATIENCE);
+        assertThat(others.acquire(key, PATIENT.noWait()).block(Await.PATIENCE)).isNull();
+        CompletableFuture<RedisLock> writer = others.acquire(key).toFuture();
+
+        assertThat(readers).hasSize(3).allMatch(reader -> reader.release().block(Await.PATIENCE));
+
+        assertThat(writer).succeedsWithin(Await.PATIENCE).isNotNull();
+        assertThatIllegalArgumentException().isThrownBy(() -> locks.acquire(key, PATIENT.permits(2)))
+                .withMessageContaining("different majorities");
     }
 
     @Test

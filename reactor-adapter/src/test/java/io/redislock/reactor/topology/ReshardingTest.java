@@ -17,6 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import reactor.core.publisher.Mono;
 
 import static io.redislock.reactor.topology.Deployment.as;
 import static io.redislock.reactor.topology.Deployment.assertLockWorks;
@@ -82,6 +83,24 @@ class ReshardingTest {
         CLUSTER.endMove(key, target);
         assertThat(deployment.at(target).pttl(key)).isGreaterThan(LocksFixture.PATIENT.expiry().toMillis());
         assertStillHeld(held);
+    }
+
+    @Test
+    void permitsKeepTheirLimitAtEveryStageOfAMigration() {
+        String key = "{permits}";
+        ReactiveRedisLocks locks = deployment.locks(CLUSTER);
+        Mono<RedisLock> permit = locks.acquire(key, LocksFixture.PATIENT.permits(2).noWait());
+        RedisLock held = permit.block(Await.PATIENCE);
+        EmbeddedRedis target = otherMaster(CLUSTER, key);
+
+        for (Runnable stage : List.<Runnable>of(() -> CLUSTER.beginMove(key, target),
+                () -> CLUSTER.moveKeys(key, target), () -> CLUSTER.endMove(key, target))) {
+            RedisLock second = permit.block(Await.PATIENCE);
+            stage.run();
+            assertThat(permit.block(Await.PATIENCE)).isNull();
+            assertStillHeld(held);
+            assertThat(second.release().block(Await.PATIENCE)).isTrue();
+        }
     }
 
     @Test
