@@ -70,8 +70,8 @@ public final class LockNotAcquiredException extends RedisLockException {
     }
 
     /**
-     * {@return how long a holder in this process has had the lock; empty when the holder is elsewhere} Locks are not
-     * reentrant, so it may be the caller itself.
+     * {@return how long a holder in this process has had the lock; empty when the holder is elsewhere} Without
+     * {@link LockOptions#reentrant()} it may be the caller itself.
      */
     public Optional<Duration> heldHereFor() {
         return Optional.ofNullable(heldHereFor);
@@ -81,8 +81,7 @@ public final class LockNotAcquiredException extends RedisLockException {
             @Nullable Duration heldHereFor) {
         return "The lock " + WireText.shown(key) + " was not acquired: busy through " + attempts
                 + (attempts == 1 ? " attempt in " : " attempts in ") + waited.toMillis() + " ms"
-                + (heldHereFor == null ? "" : "; this process has held it for " + heldHereFor.toMillis()
-                        + " ms, and locks are not reentrant")
+                + (heldHereFor == null ? "" : "; this process has held it for " + heldHereFor.toMillis() + " ms")
                 + (holderRemaining == null ? "" : "; the holder's lease has " + holderRemaining.toMillis()
                         + " ms left unless it is extended");
     }

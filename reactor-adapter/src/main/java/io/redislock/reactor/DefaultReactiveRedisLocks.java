@@ -127,7 +127,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
             lockKey.companion(); // throws if the key cannot have one
         }
         return new MonoDiscardOnCancel<>(
-                () -> new Acquisition(new Waiter(environment, table, lockKey, options, emptyWhenBusy), scheduler),
+                () -> new Acquisition(environment, options,
+                        new Waiter(environment, table, lockKey, options, emptyWhenBusy), scheduler),
                 environment.scheduler());
     }
 

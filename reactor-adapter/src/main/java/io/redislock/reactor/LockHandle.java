@@ -1,35 +1,86 @@
 package io.redislock.reactor;
 
 import io.redislock.LockLoss;
+import io.redislock.LockOptions;
 import io.redislock.LockState;
 import io.redislock.internal.lease.Expiry;
+import io.redislock.internal.protocol.LockKey;
+import io.redislock.reactor.internal.composed.Share;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.Release;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
+import io.redislock.reactor.internal.work.Grant;
+import io.redislock.reactor.internal.work.WorkEnd;
 import java.lang.ref.Reference;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
+import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /** The user's handle. What it returns keeps it reachable, because a lease without a handle is no longer renewed. */
-final class LockHandle implements RedisLock {
+final class LockHandle implements Grant {
+
+    private static final AtomicReferenceFieldUpdater<LockHandle, Share> SHARE =
+            AtomicReferenceFieldUpdater.newUpdater(LockHandle.class, Share.class, "share");
 
     private final HeldLease held;
+    /** Set by the first nested call that joins, or by the release if that comes first. */
+    private volatile @Nullable Share share;
 
     LockHandle(HeldLease held) {
         this.held = held;
     }
 
-    /** Called when the subscriber owns the lock. */
-    void onDelivered() {
+    @Override
+    public void onUsed() {
         held.onDelivered();
     }
 
     /** Releases a lock whose subscriber was cancelled. */
     void abandon(ContextView context) {
-        held.releaseNow(context);
+        releaseStep(context).start().run();
+    }
+
+    @Override
+    public LockKey lockKey() {
+        return held.owned().key();
+    }
+
+    @Override
+    public LockOptions options() {
+        return held.options();
+    }
+
+    @Override
+    public Object issuer() {
+        return held.environment();
+    }
+
+    @Override
+    public @Nullable Grant join(boolean forWork) {
+        Share own = share;
+        Share joined = (own == null ? shareOr(Share.first(this)) : own).join(forWork);
+        if (joined == null) {
+            return null;
+        }
+        LockHandle handle = new LockHandle(held);
+        handle.share = joined;
+        return handle;
+    }
+
+    private Share shareOr(Share initial) {
+        SHARE.compareAndSet(this, null, initial);
+        return Objects.requireNonNull(share);
+    }
+
+    private boolean hasLeft() {
+        Share own = share;
+        return own != null && own.hasLeft();
     }
 
     @Override
@@ -49,43 +100,60 @@ final class LockHandle implements RedisLock {
 
     @Override
     public boolean isAcquired() {
-        return held.lease().isHeld();
+        return !hasLeft() && held.lease().isHeld();
     }
 
     @Override
     public LockState state() {
-        return held.state();
+        return hasLeft() ? LockState.RELEASED : held.state();
     }
 
     @Override
     public Duration remaining() {
-        return held.remaining();
+        return hasLeft() ? Duration.ZERO : held.remaining();
     }
 
     @Override
     public Mono<Boolean> extend(Duration expiry) {
         Duration asked = Expiry.onTheWire("expiry", expiry);
         return held.environment().scheduled(keepReachable(new SubscribedFirst<>(context ->
-                held.extend(asked, held.options().commandTimeout(), false, context))));
+                hasLeft() ? answered(false) : held.extend(asked, held.options().commandTimeout(), false, context))));
     }
 
     @Override
     public Mono<Boolean> release() {
-        // No method reference: the lambda refers to this handle, and keeps it reachable.
-        Mono<Boolean> released = new SubscribedFirst<>(context -> held.release(context))
+        Mono<Boolean> released = new SubscribedFirst<>(this::releaseStep)
                 .map(outcome -> outcome == Release.Outcome.DELETED);
         return held.environment().scheduler() == null ? released
                 : held.environment().scheduled(released).onErrorReturn(false); // a scheduler that was shut down
     }
 
+    private SubscribedFirst.Step<Release.Outcome> releaseStep(ContextView context) {
+        Share own = shareOr(Share.NEVER_JOINED);
+        if (own == Share.NEVER_JOINED) {
+            return held.release(context);
+        }
+        if (!own.end(held.lease().isHeld())) {
+            return answered(own.hasLeft() ? Release.Outcome.DELETED : Release.Outcome.UNANSWERED);
+        }
+        // The end of inner work says nothing about how the outer work has ended.
+        return held.release(own.wasAcquiredBy(this) ? context : Context.of(context).delete(WorkEnd.class));
+    }
+
+    private static <T> SubscribedFirst.Step<T> answered(T outcome) {
+        return new SubscribedFirst.Step<>(Mono.just(outcome), () -> { });
+    }
+
     @Override
     public Mono<LockLoss> lost() {
-        return keepReachable(held.lost());
+        Share own = share;
+        return keepReachable(own == null || own == Share.NEVER_JOINED ? held.lost()
+                : Mono.firstWithSignal(own.left().cast(LockLoss.class), held.lost()));
     }
 
     @Override
     public Optional<LockLoss> loss() {
-        return held.loss();
+        return hasLeft() ? Optional.empty() : held.loss();
     }
 
     /** While the signals are subscribed to, their subscriber refers to this handle. */

@@ -5,10 +5,13 @@ import io.lettuce.core.RedisURI;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
+import io.redislock.reactor.internal.composed.Candidacy;
+import io.redislock.reactor.internal.composed.SeveralKeys;
 import io.redislock.reactor.internal.work.GuardedWork;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.function.Function;
 import org.reactivestreams.Publisher;
@@ -413,6 +416,110 @@ public interface ReactiveRedisLocks {
      */
     default <T> Mono<T> withLockCallable(String key, LockOptions options, LockCallable<? extends T> work) {
         return GuardedWork.blocking(aroundWork(key, options), options, work);
+    }
+
+    /**
+     * As {@link #withLocks(Collection, LockOptions, Function)} with the {@link #defaults()}.
+     *
+     * @param <T> the type of what the work emits
+     * @param keys from 1 to 100 distinct keys, in any order; duplicates count once
+     * @param work called with the lock of each key once all are held; may throw
+     * @return what the work emits
+     */
+    default <T> Mono<T> withLocks(Collection<String> keys,
+            Function<? super Map<String, RedisLock>, ? extends Mono<? extends T>> work) {
+        return withLocks(keys, defaults(), work);
+    }
+
+    /**
+     * Runs work while holding the locks of all keys. They are acquired one after the other in sorted order, so callers
+     * that list them differently do not deadlock, and they may be in different slots of a Cluster. The wait of the
+     * options is one budget for all keys. Keys that are already held are renewed while the others are awaited.
+     *
+     * <p>Emits, is empty and fails as {@link #withLock(String, LockOptions, Function)}; an error names the key that was
+     * busy, unavailable or lost. Losing one lock ends the wait or cancels the work. Every outcome releases all keys,
+     * and so does cancelling, also half-way.
+     *
+     * @param <T> the type of what the work emits
+     * @param keys from 1 to 100 distinct keys, in any order; duplicates count once
+     * @param options how to acquire and hold each lock
+     * @param work called with the lock of each key once all are held; may throw
+     * @return what the work emits
+     */
+    default <T> Mono<T> withLocks(Collection<String> keys, LockOptions options,
+            Function<? super Map<String, RedisLock>, ? extends Mono<? extends T>> work) {
+        Objects.requireNonNull(work, "work");
+        return GuardedWork.one(aroundWork(keys, options), options, all -> work.apply(SeveralKeys.parts(all)));
+    }
+
+    /**
+     * As {@link #withLocksMany(Collection, LockOptions, Function)} with the {@link #defaults()}.
+     *
+     * @param <T> the type of what the work emits
+     * @param keys from 1 to 100 distinct keys, in any order; duplicates count once
+     * @param work called with the lock of each key once all are held; may throw
+     * @return what the work emits
+     */
+    default <T> Flux<T> withLocksMany(Collection<String> keys,
+            Function<? super Map<String, RedisLock>, ? extends Publisher<? extends T>> work) {
+        return withLocksMany(keys, defaults(), work);
+    }
+
+    /**
+     * As {@link #withLocks(Collection, LockOptions, Function)} for work of many values, which are emitted as they come.
+     * Operators applied to the result are not part of the work, and may run after the release.
+     *
+     * @param <T> the type of what the work emits
+     * @param keys from 1 to 100 distinct keys, in any order; duplicates count once
+     * @param options how to acquire and hold each lock
+     * @param work called with the lock of each key once all are held; may throw
+     * @return what the work emits
+     */
+    default <T> Flux<T> withLocksMany(Collection<String> keys, LockOptions options,
+            Function<? super Map<String, RedisLock>, ? extends Publisher<? extends T>> work) {
+        Objects.requireNonNull(work, "work");
+        return GuardedWork.many(aroundWork(keys, options), options, all -> work.apply(SeveralKeys.parts(all)));
+    }
+
+    /**
+     * As {@link #whileLeader(String, LockOptions, Function)} with the {@link #defaults()}.
+     *
+     * @param <T> the type of what the work emits
+     * @param key the key that the candidates compete for
+     * @param work called at the start of each term; may throw
+     * @return what the work emits
+     */
+    default <T> Flux<T> whileLeader(String key,
+            Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
+        return whileLeader(key, defaults(), work);
+    }
+
+    /**
+     * Runs work on one of the subscribers for this key, across all processes. The others wait to take over. A leader
+     * that loses the lock has its work cancelled, and stands again once that has ended. While Redis is unavailable,
+     * candidates retry with the backoff of the options. Limits on waiting and renewal, and
+     * {@link LockOptions#finishOnCancel()}, do not apply. {@link LockOptions#readLock()} is rejected.
+     *
+     * <p>Each term has a {@link RedisLock#fencingToken() fencing token}, unless the topology, the key or the
+     * permissions of the Redis user rule that out. With {@link LockOptions#fenced()} no term begins without one.
+     *
+     * <p>Emits what the work of each term emits. Completes when the work completes or the locks are closed. Fails with
+     * the work's error, which includes errors of other locks inside it. Cancelling ends the wait, or cancels the work.
+     * Each of these ends the candidacy and releases the lock.
+     *
+     * @param <T> the type of what the work emits
+     * @param key the key that the candidates compete for
+     * @param options how to acquire and hold the lock
+     * @param work called at the start of each term; may throw
+     * @return what the work emits
+     */
+    default <T> Flux<T> whileLeader(String key, LockOptions options,
+            Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
+        return new Candidacy(this, key, options).run(work);
+    }
+
+    private Mono<RedisLock> aroundWork(Collection<String> keys, LockOptions options) {
+        return SeveralKeys.acquireOrFail(this, keys, Objects.requireNonNull(options, "options").aroundWork());
     }
 
     private Mono<RedisLock> aroundWork(String key, LockOptions options) {

@@ -26,6 +26,9 @@ public interface RedisLock {
      * lock, such as a {@code @Locked} method. Empty outside such work and once it has ended. Never fails, and
      * cancelling has no effect on the lock.
      *
+     * <p>Under {@code withLocks} it is one lock for all keys: it is held while all are, and extends and releases all.
+     * Its key, value and fencing token are those of the first key in sorted order; after a loss it names the lost key.
+     *
      * @return the current lock; empty when there is none
      */
     static Mono<RedisLock> current() {
@@ -108,6 +111,9 @@ public interface RedisLock {
      *
      * <p>Nothing is sent before the first subscription, and cancelling does not stop it. {@link #isAcquired()} is false
      * from the subscription on.
+     *
+     * <p>While other {@link io.redislock.LockOptions#reentrant() reentrant} calls share the lease, it ends only this
+     * handle's share, sends nothing, and emits whether the lease was still held.
      *
      * @return whether the server confirmed the release
      */

@@ -71,6 +71,14 @@ class ArchitectureTest {
     }
 
     @Test
+    void composedLocksKnowNothingOfTheEngine() {
+        noClasses().that().resideInAPackage(INTERNAL + "composed")
+                .should().dependOnClassesThat().haveNameMatching("io.redislock.reactor."
+                        + "(?!internal.(composed|work|operator|store.Unavailable)|RedisLock$|ReactiveRedisLocks$).*")
+                .check(MAIN);
+    }
+
+    @Test
     void noPackageHasMoreThanTwentySourceFiles() throws IOException {
         try (Stream<Path> files = Files.walk(Path.of("src", "main"))) {
             assertThat(files.filter(Files::isRegularFile).collect(Collectors.groupingBy(

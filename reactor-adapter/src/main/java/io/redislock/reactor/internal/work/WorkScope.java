@@ -1,12 +1,17 @@
 package io.redislock.reactor.internal.work;
 
 import io.redislock.LockLostException;
+import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.RedisLock;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
 import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
 import reactor.util.context.Context;
@@ -32,13 +37,14 @@ public final class WorkScope {
     private volatile @Nullable WorkScope outer;
     private volatile @Nullable RedisLock lock;
     private volatile @Nullable Scheduler scheduler;
+    private volatile @Nullable Grants grants;
     private @Nullable Runnable onEnd;
     private @Nullable Disposable enclosingHold;
     private int running;
 
     /** @param caller the context of the call, which may be that of work under another lock */
     public WorkScope(ContextView caller) {
-        this.outer = firstRunning(current(caller));
+        this.outer = firstRunning(currentOrBlocking(caller));
     }
 
     /** The innermost scope of this context, which may have ended; {@code null} outside any. */
@@ -57,9 +63,15 @@ public final class WorkScope {
         return context.getOrDefault(Key.ACQUIRING, null);
     }
 
+    /** The innermost running work that an acquisition with this context comes from; {@code null} if there is none. */
+    public static @Nullable WorkScope around(ContextView acquisition) {
+        WorkScope own = ofAcquisition(acquisition);
+        return firstRunning(own == null ? currentOrBlocking(acquisition) : own.outer);
+    }
+
     /** Whether a call with this context, on this thread, comes from work that is running under a lock. */
     public static boolean encloses(ContextView context) {
-        return firstRunning(current(context)) != null || BlockingCall.scopeOfThisThread() != null;
+        return around(context) != null || BlockingCall.scopeOfThisThread() != null;
     }
 
     private static @Nullable WorkScope firstRunning(@Nullable WorkScope innermost) {
@@ -73,6 +85,24 @@ public final class WorkScope {
     /** The context for acquiring the lock. Unlike an interface on the handle, it passes through any decorator. */
     public Context acquiring(Context caller) {
         return caller.put(Key.ACQUIRING, this);
+    }
+
+    /** Records a lease that was acquired for the work, which may need several. */
+    public synchronized void add(Grant grant) {
+        grants = new Grants(grant, grants);
+    }
+
+    /** The leases on this key of this scope and the enclosing ones that still run, innermost first. */
+    public List<Grant> grantsOf(LockKey key) {
+        List<Grant> found = new ArrayList<>();
+        for (WorkScope scope = this; scope != null; scope = scope.outer) {
+            Grants.forEach(scope.grants, grant -> {
+                if (grant.lockKey().equals(key)) {
+                    found.add(grant);
+                }
+            });
+        }
+        return found;
     }
 
     /** The context of the work. */
@@ -90,6 +120,21 @@ public final class WorkScope {
         running = 1;
         onEnd = release;
         lock = acquired;
+        Grants.forEach(grants, Grant::onUsed);
+    }
+
+    /** Completes when nothing runs in this scope any more. */
+    public synchronized Mono<Void> ended() {
+        Runnable release = onEnd;
+        if (release == null) {
+            return Mono.empty();
+        }
+        Sinks.Empty<Void> ended = Sinks.empty();
+        onEnd = () -> {
+            release.run();
+            ended.tryEmitEmpty();
+        };
+        return ended.asMono();
     }
 
     public boolean isRunning() {
@@ -156,6 +201,7 @@ public final class WorkScope {
             onEnd = null;
             enclosingHold = null;
             lock = null;
+            grants = null;
             outer = firstRunning(outer);
         }
         try {

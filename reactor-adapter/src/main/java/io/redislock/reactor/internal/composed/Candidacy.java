@@ -1,0 +1,143 @@
+package io.redislock.reactor.internal.composed;
+
+import io.redislock.LockLoss;
+import io.redislock.LockLostException;
+import io.redislock.LockNotAcquiredException;
+import io.redislock.LockOptions;
+import io.redislock.LockUnavailableException;
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.operator.Backoff;
+import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.work.GuardedWork;
+import io.redislock.reactor.internal.work.WorkScope;
+import java.time.Duration;
+import java.util.Objects;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+import org.reactivestreams.Publisher;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.util.Logger;
+import reactor.util.Loggers;
+import reactor.util.retry.Retry;
+
+/**
+ * Leader election: the same lock, acquired for one {@link Term} after another.
+ *
+ * <pre>
+ *   waits ---- elected ---- lost ---- the work has ended ---- delay ---- waits ...
+ *   waits ---- unavailable ---------------------------------- growing delay ---- waits ...
+ * </pre>
+ */
+public final class Candidacy {
+
+    private static final Logger LOG = Loggers.getLogger(RedisLock.class);
+
+    /** Still countable in nanoseconds. */
+    private static final Duration FOREVER = Duration.ofDays(36_500);
+
+    private final ReactiveRedisLocks locks;
+    private final String key;
+    private final LockOptions options;
+    private final Mono<RedisLock> acquisition;
+
+    /** Throws for bad arguments, as {@link ReactiveRedisLocks#acquire} does. */
+    public Candidacy(ReactiveRedisLocks locks, String key, LockOptions options) {
+        if (Objects.requireNonNull(options, "options").isReadLock()) {
+            throw new IllegalArgumentException("whileLeader cannot use readLock(): every candidate would lead");
+        }
+        this.locks = locks;
+        this.key = key;
+        this.options = options.autoRenew(FOREVER).waitAtMost(FOREVER).retry(Long.MAX_VALUE, options.retryDelay());
+        Mono<RedisLock> asGiven = locks.acquireOrFail(key, this.options);
+        this.acquisition = options.isFenced() ? asGiven : fencedOr(asGiven);
+    }
+
+    /** Decided for each term: the locks may connect later, and permissions change. */
+    private Mono<RedisLock> fencedOr(Mono<RedisLock> unfenced) {
+        return Mono.defer(() -> locks.acquireOrFail(key, options.fenced()))
+                .onErrorResume(this::isDenied, denied -> unfenced.doOnNext(lock -> LOG.warn(
+                        "The leader of {} has no fencing token: the Redis user lacks the permissions for fenced locks",
+                        WireText.shown(key))))
+                .onErrorResume(IllegalArgumentException.class, unsupported -> unfenced);
+    }
+
+    private boolean isDenied(Throwable failure) {
+        return isUnavailable(failure, "NOPERM");
+    }
+
+    private boolean isUnavailable(Throwable failure, String reason) {
+        return failure instanceof LockUnavailableException
+                && String.valueOf(failure.getMessage()).replace(WireText.shown(key), "").contains(reason);
+    }
+
+    /** See {@link ReactiveRedisLocks#whileLeader(String, LockOptions, Function)}. */
+    public <T> Flux<T> run(Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
+        Objects.requireNonNull(work, "work");
+        return Flux.defer(() -> {
+            Term[] current = {first()};
+            // Never finishOnCancel: endless work would lead for ever. The retry is outside, where it can drop no lock.
+            return GuardedWork.<T>many(Mono.defer(() -> current[0].elected()), LockOptions.defaults(), work)
+                    .onErrorComplete(failure -> current[0].isClosed(failure))
+                    .retryWhen(Retry.indefinitely().filter(failure -> current[0].isLoss(failure))
+                            .doBeforeRetry(retry -> current[0] = current[0].next()));
+        });
+    }
+
+    public Term first() {
+        return new Term(Mono.just(0L), 0);
+    }
+
+    /** One election, and the time as the leader if it is won. */
+    public final class Term {
+
+        private final Mono<Long> due;
+        private final long failedElections;
+        private volatile @Nullable WorkScope scope;
+        private volatile @Nullable RedisLock lock;
+
+        private Term(Mono<Long> due, long failedElections) {
+            this.due = due;
+            this.failedElections = failedElections;
+        }
+
+        /** The acquisition for the work of this term. Waits for as long as another candidate leads. */
+        public Mono<RedisLock> elected() {
+            return Mono.deferContextual(context -> {
+                scope = WorkScope.ofAcquisition(context);
+                return due.flatMap(now -> acquisition); // not then(), which drops a value on a cancel
+            }).doOnNext(won -> lock = won).doOnError(this::logOutage);
+        }
+
+        private void logOutage(Throwable failure) {
+            if (failedElections == 0 && isLoss(failure) && !isClosed(failure)) {
+                LOG.warn("The election for {} failed and is retried: {}", WireText.shown(key), failure.getMessage());
+            }
+        }
+
+        /** Whether the election or the lease was lost, as opposed to bad input or an error of the work. */
+        public boolean isLoss(Throwable failure) {
+            RedisLock won = lock;
+            if (won == null) {
+                return failure instanceof LockUnavailableException || failure instanceof LockNotAcquiredException;
+            }
+            return failure instanceof LockLostException lost && lost.key().equals(won.key()) && won.loss().isPresent();
+        }
+
+        /** Whether it was lost because the locks were closed, so that no term follows. */
+        public boolean isClosed(Throwable failure) {
+            return isLoss(failure) && (failure instanceof LockLostException lost ? lost.reason() == LockLoss.CLOSED
+                    : isUnavailable(failure, Unavailable.CLOSED));
+        }
+
+        /** A loss is signalled while blocking work may still run, so the next term waits for that. */
+        public Term next() {
+            boolean won = lock != null;
+            WorkScope work = scope;
+            Mono<Long> delay = Mono.delay(Backoff.delay(options, won ? 0 : failedElections));
+            return new Term(work == null ? delay : work.ended().then(delay), won ? 0 : failedElections + 1);
+        }
+    }
+}

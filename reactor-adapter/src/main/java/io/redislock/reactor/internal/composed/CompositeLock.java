@@ -1,0 +1,127 @@
+package io.redislock.reactor.internal.composed;
+
+import io.redislock.LockLoss;
+import io.redislock.LockState;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.work.WorkContext;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
+
+/** Several locks as one, held while all of them are. Key, value and token are those of the first. */
+final class CompositeLock implements RedisLock, WorkContext {
+
+    private static final List<LockState> WORST_FIRST = List.of(LockState.LOST, LockState.RELEASED, LockState.SUSPECT);
+
+    private final List<String> keys;
+    private final List<RedisLock> parts;
+    /** Remembered, so that the key and the reason of a loss belong together. */
+    private final AtomicReference<@Nullable RedisLock> firstLost = new AtomicReference<>();
+
+    CompositeLock(List<String> keys, List<RedisLock> parts) {
+        this.keys = keys;
+        this.parts = parts;
+    }
+
+    /**
+     * Runs a command on all parts at once, and emits whether all answered true. The last part goes first, so that a
+     * caller who is given the first key finds the others free. {@code cache} keeps a cancel from skipping any.
+     */
+    static Mono<Boolean> onAll(List<RedisLock> parts, Function<RedisLock, Mono<Boolean>> command) {
+        List<Mono<Boolean>> commands = parts.stream().map(command).toList();
+        return Mono.defer(() -> Flux.range(1, commands.size())
+                .flatMap(fromEnd -> commands.get(commands.size() - fromEnd), SeveralKeys.MOST_KEYS, 1)
+                .reduce(true, Boolean::logicalAnd)
+                .cache());
+    }
+
+    Map<String, RedisLock> byKey() {
+        Map<String, RedisLock> byKey = new LinkedHashMap<>();
+        for (int i = 0; i < keys.size(); i++) {
+            byKey.put(keys.get(i), parts.get(i));
+        }
+        return Collections.unmodifiableMap(byKey);
+    }
+
+    @Override
+    public Context within(Context caller) {
+        return WorkContext.of(parts.get(0), caller);
+    }
+
+    /** After a loss it is the lost key, for the error of the work. */
+    @Override
+    public String key() {
+        return lostPart().orElse(parts.get(0)).key();
+    }
+
+    @Override
+    public String value() {
+        return parts.get(0).value();
+    }
+
+    @Override
+    public OptionalLong fencingToken() {
+        return parts.get(0).fencingToken();
+    }
+
+    @Override
+    public boolean isAcquired() {
+        return parts.stream().allMatch(RedisLock::isAcquired);
+    }
+
+    @Override
+    public LockState state() {
+        List<LockState> states = parts.stream().map(RedisLock::state).toList();
+        return WORST_FIRST.stream().filter(states::contains).findFirst().orElse(LockState.HELD);
+    }
+
+    @Override
+    public Duration remaining() {
+        return parts.stream().map(RedisLock::remaining).min(Duration::compareTo).orElseThrow();
+    }
+
+    @Override
+    public Mono<Boolean> extend(Duration expiry) {
+        return onAll(parts, part -> part.extend(expiry));
+    }
+
+    @Override
+    public Mono<Boolean> release() {
+        return onAll(parts, RedisLock::release);
+    }
+
+    @Override
+    public Mono<LockLoss> lost() {
+        return Flux.fromIterable(parts).flatMap(RedisLock::lost, parts.size(), 1).next()
+                .map(signalled -> loss().orElse(signalled));
+    }
+
+    @Override
+    public Optional<LockLoss> loss() {
+        return lostPart().flatMap(RedisLock::loss);
+    }
+
+    private Optional<RedisLock> lostPart() {
+        for (RedisLock part : parts) {
+            if (part.loss().isPresent()) {
+                firstLost.compareAndSet(null, part);
+            }
+        }
+        return Optional.ofNullable(firstLost.get());
+    }
+
+    @Override
+    public String toString() {
+        return parts.toString();
+    }
+}

@@ -1,0 +1,212 @@
+package io.redislock.reactor.kinds;
+
+import io.redislock.LockLostException;
+import io.redislock.LockNotAcquiredException;
+import io.redislock.LockOptions;
+import io.redislock.LockState;
+import io.redislock.LockUnavailableException;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.VirtualLocks;
+import io.redislock.test.internal.InMemoryLockStore.Fault;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.test.publisher.PublisherProbe;
+
+import static io.redislock.testsupport.Await.PATIENCE;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.assertj.core.api.Assertions.assertThatNullPointerException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+class WithLocksTest {
+
+    private static final LockOptions OPTIONS = LockOptions.defaults();
+    private static final List<String> KEYS = List.of("c", "a", "b", "a");
+
+    private final VirtualLocks virtual = new VirtualLocks();
+    private final ReactiveRedisLocks locks = virtual.locks;
+    private final PublisherProbe<String> work = PublisherProbe.of(Mono.never());
+
+    @AfterEach
+    void close() {
+        virtual.close();
+    }
+
+    @Test
+    void workGetsEachKeyOnceWithItsToken() {
+        Flux<String> keys = locks.withLocksMany(KEYS, OPTIONS.fenced(), held -> {
+            assertThat(taken()).containsExactly("a", "b", "c");
+            held.forEach((key, lock) -> assertThat(lock.key()).isEqualTo(key));
+            held.forEach((key, lock) -> assertThat(lock.fencingToken()).isPresent());
+            return Flux.fromIterable(held.keySet());
+        });
+        assertThat(virtual.store.commands()).isZero();
+
+        assertThat(keys.repeat(1).collectList().block(PATIENCE)).containsExactly("a", "b", "c", "a", "b", "c");
+        assertThat(taken()).isEmpty();
+    }
+
+    @Test
+    void badInputThrowsAtTheCall() {
+        for (List<String> keys : List.of(List.<String>of(), numbered(101), List.of("a", "z\ud800"))) {
+            assertThatIllegalArgumentException().isThrownBy(() -> locks.withLocks(keys, Mono::just))
+                    .withMessageContaining("key");
+        }
+        assertThatNullPointerException().isThrownBy(() -> locks.withLocks(Arrays.asList("a", null), Mono::just));
+        assertThatNullPointerException().isThrownBy(() -> locks.withLocks(KEYS, null)).withMessage("work");
+        assertThat(virtual.store.commands()).isZero();
+    }
+
+    @Test
+    void aHundredKeysAreAcquiredAndJoined() {
+        assertThat(locks.withLocks(numbered(100), outer ->
+                locks.withLocks(numbered(100), OPTIONS.reentrant(), Mono::just)).block(PATIENCE)).hasSize(100);
+        assertThat(virtual.store.releases()).isEqualTo(100);
+    }
+
+    static Stream<LockOptions> waitsOfTenSeconds() {
+        return Stream.of(OPTIONS, OPTIONS.retry(5, Duration.ofSeconds(2)).jitter(0));
+    }
+
+    @ParameterizedTest
+    @MethodSource("waitsOfTenSeconds")
+    void allKeysShareOneWait(LockOptions options) {
+        virtual.store.put("a", "other", Duration.ofSeconds(3));
+        virtual.store.put("b", "other", Duration.ofSeconds(7));
+        virtual.store.put("c", "other", null);
+        CompletableFuture<String> result = start(options);
+
+        virtual.pass(Duration.ofMillis(9_900));
+        assertThat(result).isNotDone();
+        virtual.pass(Duration.ofMillis(200));
+
+        assertFailed(result, LockNotAcquiredException.class, "c");
+        assertThat(taken()).containsExactly("c");
+        work.assertWasNotSubscribed();
+    }
+
+    @Test
+    void earlierKeysAreRenewedDuringTheWait() {
+        virtual.store.put("c", "other", Duration.ofMinutes(2));
+        start(OPTIONS.waitAtMost(Duration.ofMinutes(5)));
+
+        virtual.pass(Duration.ofMinutes(3));
+
+        work.assertWasSubscribed();
+        work.assertWasNotCancelled();
+    }
+
+    @Test
+    void lossDuringTheWaitEndsIt() {
+        virtual.store.put("c", "other", null);
+        CompletableFuture<String> result = start(OPTIONS.waitAtMost(Duration.ofMinutes(5)));
+
+        virtual.store.delete("b");
+        virtual.pass(Duration.ofSeconds(15));
+
+        assertFailed(result, LockLostException.class, "b");
+        assertThat(taken()).containsExactly("c");
+        assertThat(locks.inUse().waiting()).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"a", "b", "c"})
+    void losingOneKeyCancelsTheWork(String key) {
+        CompletableFuture<String> result = start(OPTIONS);
+
+        virtual.store.delete(key);
+        virtual.pass(Duration.ofSeconds(15));
+
+        assertFailed(result, LockLostException.class, key);
+        work.assertWasCancelled();
+        assertThat(taken()).isEmpty();
+    }
+
+    @Test
+    void lossThatOnlyTheReleaseFindsNamesItsKey() {
+        assertFailed(locks.withLocks(KEYS, held -> Mono.fromRunnable(() -> virtual.store.delete("b"))).toFuture(),
+                LockLostException.class, "b");
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {5, 15, 25, 35})
+    void cancelAtAnyStepReleasesEveryKey(int millis) {
+        virtual.store.latency(Duration.ofMillis(10));
+        CompletableFuture<String> result = start(OPTIONS);
+        virtual.pass(Duration.ofMillis(millis));
+
+        result.cancel(true);
+        virtual.pass(Duration.ofSeconds(1));
+
+        assertThat(taken()).isEmpty();
+    }
+
+    @Test
+    void outageHalfWayReleasesTheEarlierKeys() {
+        virtual.store.latency(Duration.ofMillis(10));
+        CompletableFuture<String> result = start(OPTIONS);
+
+        virtual.store.faults(Fault.REFUSED);
+        virtual.pass(Duration.ofSeconds(1));
+
+        assertFailed(result, LockUnavailableException.class, "b");
+        assertThat(taken()).isEmpty();
+    }
+
+    @Test
+    void minimumHoldAppliesOnlyIfTheWorkRan() {
+        LockOptions options = OPTIONS.noWait().holdAtLeast(Duration.ofMinutes(1));
+        virtual.store.put("c", "other", null);
+        assertFailed(start(options), LockNotAcquiredException.class, "c");
+        virtual.store.delete("c");
+        assertThat(taken()).isEmpty();
+
+        locks.withLocks(KEYS, options, Mono::just).block(PATIENCE);
+
+        assertThat(taken()).containsExactly("a", "b", "c");
+    }
+
+    @Test
+    void currentLockStandsForAllKeys() {
+        RedisLock all = locks.withLocks(KEYS, held -> RedisLock.current()
+                .delayUntil(lock -> lock.extend(Duration.ofMinutes(5)))
+                .doOnNext(lock -> {
+                    assertThat(lock.state()).isEqualTo(LockState.HELD);
+                    assertThat(lock.value()).isEqualTo(held.get("a").value());
+                    assertThat(held.get("c").remaining()).isGreaterThan(Duration.ofMinutes(4));
+                })).block(PATIENCE);
+
+        assertThat(all.key()).isEqualTo("a");
+        assertThat(all.state()).isEqualTo(LockState.RELEASED);
+        assertThat(all.remaining()).isZero();
+    }
+
+    private CompletableFuture<String> start(LockOptions options) {
+        return locks.withLocks(KEYS, options, held -> work.mono()).toFuture();
+    }
+
+    private List<String> taken() {
+        return Stream.of("a", "b", "c").filter(key -> virtual.store.value(key).isPresent()).toList();
+    }
+
+    private static List<String> numbered(int count) {
+        return IntStream.range(0, count).mapToObj(i -> "key:" + i).toList();
+    }
+
+    private static void assertFailed(CompletableFuture<?> result, Class<?> type, String key) {
+        assertThatThrownBy(() -> result.getNow(null)).cause().isInstanceOf(type)
+                .hasFieldOrPropertyWithValue("key", key);
+    }
+}
