@@ -1,11 +1,5 @@
 package io.redislock.benchmarks.suites;
 
-import java.lang.management.ManagementFactory;
-import java.util.ArrayList;
-import java.util.List;
-import java.util.Map;
-import java.util.function.Function;
-
 import com.sun.management.OperatingSystemMXBean;
 import io.redislock.benchmarks.clients.LockClient;
 import io.redislock.benchmarks.clients.LockLibrary;
@@ -18,6 +12,14 @@ import io.redislock.benchmarks.results.Row;
 import io.redislock.benchmarks.results.Samples;
 import io.redislock.benchmarks.results.ServerCounters;
 import io.redislock.benchmarks.results.Setting;
+import java.lang.management.ManagementFactory;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.function.DoubleSupplier;
+import java.util.function.Function;
+import java.util.stream.Stream;
+import reactor.core.publisher.Mono;
 
 /** What a lock costs that nobody else wants. */
 final class UncontendedSuite implements Suite {
@@ -26,15 +28,26 @@ final class UncontendedSuite implements Suite {
     private static final List<LockLibrary> LIBRARIES = List.of(LockLibrary.values());
     private static final OperatingSystemMXBean SYSTEM =
             ManagementFactory.getPlatformMXBean(OperatingSystemMXBean.class);
+    private static final Contestant WITH_LOCK = new Contestant(LockLibrary.REACTIVE_REDIS_LOCK, true);
+    private static final Mono<Boolean> NO_WORK = Mono.just(true);
+
+    private record Contestant(LockLibrary library, boolean withLock) {
+
+        double perSecond(OpenClients clients, int inFlight, double seconds) {
+            LockClient client = clients.of(library);
+            return CycleLoad.perSecond(library.key("cycle:"),
+                    withLock ? key -> client.withLock(key, NO_WORK) : client::cycle, inFlight, inFlight, seconds);
+        }
+    }
 
     /** Cycles per second, and the processor time that one took in the server's process and in this one. */
     private record Turn(double perSecond, double serverMicros, double clientMicros) {
 
-        static Turn of(LockLibrary library, LockClient client, int inFlight, double seconds, ServerCounters server) {
+        static Turn of(DoubleSupplier load, ServerCounters server) {
             double serverBefore = server.processorSeconds();
             long clientBefore = SYSTEM.getProcessCpuTime();
             long start = System.nanoTime();
-            double perSecond = CycleLoad.perSecond(library, client, inFlight, inFlight, seconds);
+            double perSecond = load.getAsDouble();
             double cycles = perSecond * (System.nanoTime() - start) / 1e9;
             return new Turn(perSecond, (server.processorSeconds() - serverBefore) * 1e6 / cycles,
                     (SYSTEM.getProcessCpuTime() - clientBefore) / 1e3 / cycles);
@@ -58,13 +71,21 @@ final class UncontendedSuite implements Suite {
 
     @Override
     public void run(Bench bench) {
-        double turn = bench.turnSeconds(LEVELS.size() * LIBRARIES.size());
+        double turn = bench.turnSeconds(LEVELS.stream().mapToInt(level -> takingPart(level).size()).sum());
         try (OpenClients clients = bench.open(LIBRARIES); ServerCounters server = new ServerCounters(bench.redis())) {
             clients.warmUp(bench.seconds());
+            WITH_LOCK.perSecond(clients, 64, bench.seconds() / 30.0);
             for (int inFlight : LEVELS) {
-                Map<LockLibrary, List<Turn>> measured = Rounds.interleaved(takingPart(inFlight), Bench.ROUNDS,
-                        library -> Turn.of(library, clients.of(library), inFlight, turn, server));
-                measured.forEach((library, turns) -> addRows(bench.results(), library, inFlight, turns));
+                Map<Contestant, List<Turn>> measured = Rounds.interleaved(takingPart(inFlight), Bench.ROUNDS,
+                        contestant -> Turn.of(() -> contestant.perSecond(clients, inFlight, turn), server));
+                measured.forEach((contestant, turns) -> {
+                    if (!contestant.withLock()) {
+                        addRows(bench.results(), contestant.library(), inFlight, turns);
+                    }
+                });
+                if (measured.containsKey(WITH_LOCK)) {
+                    addWithLockRows(bench.results(), inFlight, measured);
+                }
             }
         }
         for (int inFlight : List.of(1, 64)) {
@@ -86,15 +107,26 @@ final class UncontendedSuite implements Suite {
         }
     }
 
+    /** The others have no {@code withLock}, so it is compared with their bare cycles, which are their best case. */
+    private void addWithLockRows(Results results, int inFlight, Map<Contestant, List<Turn>> measured) {
+        measured.forEach((contestant, turns) -> {
+            if (contestant.withLock() || contestant.library() != WITH_LOCK.library()) {
+                results.add(Row.of(name(), "withLock cycles", contestant.library(), Setting.inFlight(inFlight),
+                        median(turns, Turn::perSecond), "cycles/s"));
+            }
+        });
+    }
+
     private static double median(List<Turn> turns, Function<Turn, Double> value) {
         return Samples.median(turns.stream().map(value).toList());
     }
 
-    private static List<LockLibrary> takingPart(int inFlight) {
+    private static List<Contestant> takingPart(int inFlight) {
         List<LockLibrary> libraries = new ArrayList<>(LIBRARIES);
         if (inFlight > SpringIntegrationLockClient.MOST_AT_ONCE) {
             libraries.remove(LockLibrary.SPRING_INTEGRATION);
         }
-        return libraries;
+        return Stream.concat(libraries.stream().map(library -> new Contestant(library, false)),
+                inFlight >= 64 ? Stream.of(WITH_LOCK) : Stream.empty()).toList();
     }
 }
