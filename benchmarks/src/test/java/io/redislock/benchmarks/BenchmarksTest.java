@@ -35,7 +35,7 @@ class BenchmarksTest {
         assertThat(out.toString(StandardCharsets.UTF_8)).contains("p99");
 
         assertThat(benchmarks.run("report", json.toString(), "--out", folder.toString())).isZero();
-        assertThat(folder.resolve("performance.md")).content().contains("wakeup: p50, 1 waiter");
+        assertThat(folder.resolve("performance.md")).content().contains("## wakeup", "p50, 1 waiter");
         assertThat(folder.resolve("performance.svg")).exists();
     }
 

@@ -1,19 +1,23 @@
 package io.redislock.benchmarks.report;
 
+import io.redislock.benchmarks.clients.LockLibrary;
+import io.redislock.benchmarks.results.Environment;
+import io.redislock.benchmarks.results.Numbers;
+import io.redislock.benchmarks.results.Row;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-
-import io.redislock.benchmarks.clients.LockLibrary;
-import io.redislock.benchmarks.results.Environment;
-import io.redislock.benchmarks.results.Numbers;
-import io.redislock.benchmarks.results.Row;
 import org.jspecify.annotations.Nullable;
 
-/** One line for each thing measured, one column for each library. */
+/** The section of one suite: one line for each thing measured, one column for each library. */
 final class MarkdownTable {
+
+    private record Peer(LockLibrary library, String title) {}
+
+    private static final List<Peer> PEERS =
+            List.of(new Peer(LockLibrary.LETTUCE, "Lettuce"), new Peer(LockLibrary.REDISSON, "Redisson"));
 
     private final Environment environment;
     private final List<Row> rows;
@@ -30,12 +34,13 @@ final class MarkdownTable {
                 .forEach(library -> titles.put(library.label(), library.title(environment.versions())));
         rows.forEach(row -> titles.putIfAbsent(row.library(), row.library())); // those of a single suite
         List<String> columns = List.copyOf(titles.keySet());
-        StringBuilder text = new StringBuilder();
+        List<Peer> peers = PEERS.stream().filter(peer -> columns.contains(peer.library().label())).toList();
+        StringBuilder text = new StringBuilder("## " + rows.get(0).suite() + "\n\n");
         text.append("| What | Unit |");
         columns.forEach(column -> text.append(' ').append(titles.get(column)).append(" |"));
-        text.append(" ÷ Lettuce | ÷ Redisson |\n|---|---|").append("--:|".repeat(columns.size() + 2)).append('\n');
-        lines().values().forEach(line -> text.append(line(line, columns)).append('\n'));
-        text.append('\n').append(origin()).append('\n');
+        peers.forEach(peer -> text.append(" ÷ ").append(peer.title()).append(" |"));
+        text.append("\n|---|---|").append("--:|".repeat(columns.size() + peers.size())).append('\n');
+        lines().values().forEach(line -> text.append(line(line, columns, peers)).append('\n'));
         return text.toString();
     }
 
@@ -45,19 +50,18 @@ final class MarkdownTable {
         rows.stream()
                 .filter(row -> row.setting().process() == null)
                 .forEach(row -> lines.computeIfAbsent(
-                        row.suite() + "/" + row.measure() + "/" + row.setting(), absent -> new ArrayList<>()).add(row));
+                        row.measure() + "/" + row.setting(), absent -> new ArrayList<>()).add(row));
         return lines;
     }
 
-    private static String line(List<Row> compared, List<String> columns) {
+    private static String line(List<Row> compared, List<String> columns, List<Peer> peers) {
         Row any = compared.get(0);
-        StringBuilder text = new StringBuilder("| %s: %s, %s | %s |".formatted(
-                any.suite(), any.measure(), any.setting(), any.unit()));
+        StringBuilder text = new StringBuilder("| %s, %s | %s |".formatted(any.measure(), any.setting(), any.unit()));
         columns.forEach(column -> {
             Double value = value(compared, column);
             text.append(' ').append(value == null ? "–" : Numbers.shown(value)).append(" |");
         });
-        text.append(ratio(compared, LockLibrary.LETTUCE)).append(ratio(compared, LockLibrary.REDISSON));
+        peers.forEach(peer -> text.append(ratio(compared, peer.library())));
         return text.toString();
     }
 
@@ -74,11 +78,5 @@ final class MarkdownTable {
                 .findFirst()
                 .map(Row::value)
                 .orElse(null);
-    }
-
-    private String origin() {
-        return "Redis %s and its clients on one machine, %d processors, %s, %s. Medians of turns, one library after "
-                .formatted(environment.redis(), environment.cpus(), environment.os(), environment.jvm())
-                + "the other, in one run; the last two columns are this library's value divided by theirs.";
     }
 }

@@ -1,16 +1,18 @@
 package io.redislock.benchmarks.report;
 
+import io.redislock.benchmarks.UsageException;
+import io.redislock.benchmarks.results.Environment;
+import io.redislock.benchmarks.results.ResultFile;
+import io.redislock.benchmarks.results.Row;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
-
-import io.redislock.benchmarks.UsageException;
-import io.redislock.benchmarks.results.Environment;
-import io.redislock.benchmarks.results.ResultFile;
-import io.redislock.benchmarks.results.Row;
+import java.util.Map;
+import java.util.stream.Collectors;
 
 /** A Markdown table and an SVG chart of what was measured. */
 public final class Report {
@@ -38,10 +40,25 @@ public final class Report {
         this.rows = List.copyOf(latest);
     }
 
+    private String page() {
+        Map<String, List<Row>> suites =
+                rows.stream().collect(Collectors.groupingBy(Row::suite, LinkedHashMap::new, Collectors.toList()));
+        String server = environment.redis().startsWith("Valkey") ? environment.redis() : "Redis " + environment.redis();
+        String head = """
+                # Benchmark results
+
+                %s and its clients on one machine: %d processors, %s, %s.
+                A ÷ column is this library's value divided by the other's. See the [commands and methods](../README.md).
+
+                """.formatted(server, environment.cpus(), environment.os(), environment.jvm());
+        return suites.values().stream().map(suite -> new MarkdownTable(environment, suite).text())
+                .collect(Collectors.joining("\n", head, ""));
+    }
+
     public void write(Path folder) {
         try {
             Files.createDirectories(folder);
-            Files.writeString(folder.resolve(TABLE), new MarkdownTable(environment, rows).text());
+            Files.writeString(folder.resolve(TABLE), page());
             Files.writeString(folder.resolve(CHART), new BarChart(rows).svg());
         } catch (IOException unwritable) {
             throw new UncheckedIOException("Could not write to " + folder, unwritable);

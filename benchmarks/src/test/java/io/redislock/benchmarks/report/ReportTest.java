@@ -1,8 +1,11 @@
 package io.redislock.benchmarks.report;
 
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
-
+import io.redislock.benchmarks.UsageException;
+import io.redislock.benchmarks.clients.LockLibrary;
+import io.redislock.benchmarks.results.Environment;
+import io.redislock.benchmarks.results.ResultFile;
+import io.redislock.benchmarks.results.Row;
+import io.redislock.benchmarks.results.Setting;
 import java.io.ByteArrayInputStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -10,17 +13,13 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import javax.xml.parsers.DocumentBuilderFactory;
-
-import io.redislock.benchmarks.UsageException;
-import io.redislock.benchmarks.clients.LockLibrary;
-import io.redislock.benchmarks.results.Environment;
-import io.redislock.benchmarks.results.ResultFile;
-import io.redislock.benchmarks.results.Row;
-import io.redislock.benchmarks.results.Setting;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.w3c.dom.Document;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 
 class ReportTest {
 
@@ -40,15 +39,23 @@ class ReportTest {
     void theTableHasALineForEachMeasureAndAColumnForEachLibrary() throws Exception {
         new Report(List.of(sample)).write(folder);
         assertThat(Files.readString(folder.resolve("performance.md"))).isEqualTo("""
+                # Benchmark results
+
+                Redis 7.0.15 and its clients on one machine: 2 processors, Linux amd64, Some VM 17.
+                A ÷ column is this library's value divided by the other's. See the [commands and methods](../README.md).
+
+                ## uncontended
+
                 | What | Unit | reactive-redis-lock | Lettuce by hand 7.7.0 | Redisson 4.7.0 \
                 | ÷ Lettuce | ÷ Redisson |
                 |---|---|--:|--:|--:|--:|--:|
-                | uncontended: cycles, 64 in flight | cycles/s | 100,000 | 50,000 | 10,000 | 2 | 10 |
-                | processes: smallest share, 16 waiters | % | – | – | 21.3 | – | – |
+                | cycles, 64 in flight | cycles/s | 100,000 | 50,000 | 10,000 | 2 | 10 |
 
-                Redis 7.0.15 and its clients on one machine, 2 processors, Linux amd64, Some VM 17. Medians of turns, \
-                one library after the other, in one run; the last two columns are this library's value divided by \
-                theirs.
+                ## processes
+
+                | What | Unit | Redisson 4.7.0 | ÷ Redisson |
+                |---|---|--:|--:|
+                | smallest share, 16 waiters | % | 21.3 | – |
                 """);
     }
 
