@@ -14,6 +14,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 import reactor.test.scheduler.VirtualTimeScheduler;
+import reactor.util.context.ContextView;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -60,6 +61,11 @@ class PlacePropertyTest implements QueueStore {
         while (!underWay.isEmpty()) {
             underWay.remove(0).run();
         }
+    }
+
+    @Override
+    public QueueStore in(ContextView context) {
+        return this;
     }
 
     @Override
