@@ -16,6 +16,7 @@ const announce = text => set(byId('announcement'), text.replace(/\s+/g, ' '));
 const timeline = new Timeline(byId('events'));
 const story = new Story(byId('story'), announce);
 let events = []; // the oldest first
+let installments = 0; // each request pays a new one
 
 function hear(event) {
   if (!events.some(({ id }) => id === event.id)) { // it is told again after the connection was lost
@@ -32,10 +33,10 @@ const replicaViews = replicas.map(replica => new ReplicaView(replica, byId('repl
 const locks = new Locks([KEY]);
 const locksView = new LocksView(byId('locks'));
 
-const ANSWERS = { 200: 'charged', 409: 'busy (409)', 500: 'lock lost (500)', 503: 'no Redis (503)' };
+const ANSWERS = { 200: 'paid', 409: 'busy (409)', 500: 'lock lost (500)', 503: 'no Redis (503)' };
 
 async function ask(view, wait) {
-  const tell = view.asked();
+  const tell = view.asked(`Installment ${++installments}`);
   try {
     const { status } = await view.replica.post(`/orders/${ORDER}/process?takes=PT4S&wait=${wait}`);
     tell(status, ANSWERS[status] ?? `failed (${status})`);

@@ -38,14 +38,14 @@ export class ReplicaView {
   }
 
   /** A request that has no answer yet; gives back how to tell its answer. */
-  asked() {
+  asked(label) {
     const answers = this.#card.querySelector('.answers');
     const line = document.createElement('li');
     const tell = (status, text) => {
       line.dataset.status = status;
-      set(line, text);
+      set(line, `${label}: ${text}`);
     };
-    tell('open', 'no answer yet');
+    tell('open', 'pending');
     answers.append(line);
     return tell;
   }

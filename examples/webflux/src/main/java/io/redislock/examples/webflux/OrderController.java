@@ -38,7 +38,7 @@ class OrderController {
     }
 
     /**
-     * Answers when the order is charged. A client that disconnects cancels the work, or the wait for the lock, and the
+     * Charges one installment. A client that disconnects cancels the work, or the wait for the lock, and the
      * lock is released.
      *
      * @param takes how long the payment shall take, for the demonstration

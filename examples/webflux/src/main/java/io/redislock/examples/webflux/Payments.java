@@ -5,12 +5,12 @@ import java.util.OptionalLong;
 
 import reactor.core.publisher.Mono;
 
-/** The service that charges an order, which must not happen twice at the same time. */
+/** The service that charges the installments of an order, which must happen one at a time. */
 interface Payments {
 
     /**
-     * Completes when the order is charged. Cancelling gives up waiting for that: what was sent may be booked all the
-     * same.
+     * Completes when one installment is charged. Cancelling gives up waiting for that: what was sent may be booked all
+     * the same.
      *
      * @param fencingToken what the payment service compares with the greatest it has seen for this order, in the same
      *     step as it books, so that it refuses a holder whose lease ended before

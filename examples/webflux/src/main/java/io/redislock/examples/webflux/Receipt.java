@@ -3,7 +3,7 @@ package io.redislock.examples.webflux;
 import org.jspecify.annotations.Nullable;
 
 /**
- * That an order was charged.
+ * That an installment of an order was charged.
  *
  * @param replica by which replica
  * @param fencingToken the number that the payment service was given to refuse late writes by

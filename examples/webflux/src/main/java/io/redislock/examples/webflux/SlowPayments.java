@@ -8,7 +8,7 @@ import org.springframework.stereotype.Component;
 import reactor.core.publisher.Mono;
 
 /**
- * Stands in for a payment service: it takes its time, then writes that the order is charged. Redis refuses the write
+ * Stands in for a payment service: it takes its time, then records the installment. Redis refuses the write
  * when a later holder of the lock has written before.
  */
 @Component

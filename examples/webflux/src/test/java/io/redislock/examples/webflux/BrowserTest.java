@@ -108,6 +108,8 @@ class BrowserTest {
         holder.dispose();
         until("work is done", () -> !all(".answers [data-status='200']").isEmpty());
         assertThat(all(".answers [data-status='failed']")).isEmpty();
+        assertThat(text(".answers [data-status='200']")).matches("Installment \\d: paid");
+        assertThat(all(".answers li")).extracting(line -> line.getText().split(":")[0]).doesNotHaveDuplicates();
     }
 
     /** Nothing sticks out to the right at 390 pixels. */
