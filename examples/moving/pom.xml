@@ -12,7 +12,7 @@
   <name>reactive-redis-lock moving</name>
   <description>The locks beside those of the libraries that people come from (not published)</description>
 
-  <!-- The libraries that docs/from-*.md describe, in the newest versions. -->
+  <!-- The libraries that docs/migration describes, in the newest versions. -->
   <dependencies>
     <dependency>
       <groupId>org.redisson</groupId>

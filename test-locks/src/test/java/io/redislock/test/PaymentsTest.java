@@ -14,14 +14,14 @@ class PaymentsTest {
 
     // snippet: testing
     private final InMemoryLocks locks = new InMemoryLocks();
-    private final Payments payments = new Payments(locks, orderId -> Mono.never()); // the bank does not answer
+    private final Payments payments = new Payments(locks, orderId -> Mono.never()); // never completes
 
     @Test
     void paymentFailsWhileAnotherProcessHasTheOrder() {
         locks.makeBusy("order:7");
 
         StepVerifier.withVirtualTime(() -> payments.charge("7"))
-                .thenAwait(Duration.ofSeconds(10)) // the longest wait, which is over at once
+                .thenAwait(Duration.ofSeconds(10)) // the default wait
                 .verifyError(LockNotAcquiredException.class);
     }
 

@@ -11,7 +11,7 @@ import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
-/** The project's pages, README.md, CONTRIBUTING.md and docs/*.md, for tests that compare them with the code. */
+/** The project's Markdown pages, for tests that compare them with the code. */
 public final class Documentation {
 
     private static final Pattern SECTION =
@@ -36,8 +36,10 @@ public final class Documentation {
     public static Map<Path, String> pages() {
         Path top = topFolder();
         Map<Path, String> pages = new TreeMap<>();
-        try (Stream<Path> docs = Files.list(top.resolve("docs"))) {
-            Stream.concat(Stream.of(top.resolve("README.md"), top.resolve("CONTRIBUTING.md")), docs)
+        try (Stream<Path> docs = Files.walk(top.resolve("docs"))) {
+            Stream<String> others = Stream.of(
+                    "README.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md", "examples/webflux/README.md");
+            Stream.concat(others.map(top::resolve), docs)
                     .filter(file -> file.toString().endsWith(".md"))
                     .forEach(page -> pages.put(page, read(page)));
         } catch (IOException unreadable) {

@@ -165,7 +165,7 @@ class AclTest {
     /** The commands on the page, and the rows of its table whose first cell begins like this. */
     private static String documented(String rows) {
         return Pattern.compile("(?m)^ACL SETUSER locks (.*)|^\\| (?:" + rows + ")[^|]*\\| (.*?) \\|")
-                .matcher(Documentation.section("Redis rights")).results()
+                .matcher(Documentation.section("Redis permissions")).results()
                 .map(found -> found.group(1) != null ? found.group(1) : found.group(2).replaceAll("[`\\\\]", ""))
                 .collect(Collectors.joining(" "));
     }

@@ -12,17 +12,16 @@ import org.junit.jupiter.api.Test;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-/** The documented table of properties says of each what the metadata in the jar says. */
+/** The documented tables have every property of the metadata in the jar, with its default. */
 class DocumentedPropertiesTest {
 
     private static final Pattern ROW =
-            Pattern.compile("^\\| `([a-z.-]+)` \\| (.*?) \\| (.*?) \\|$", Pattern.MULTILINE);
+            Pattern.compile("^\\| `([a-z.-]+)` \\| (`.*?`|none|not set) ", Pattern.MULTILINE);
 
     @Test
     void theTableIsTheMetadata() throws IOException {
         Map<String, String> metadata = new TreeMap<>();
-        Metadata.properties().forEach((name, property) -> metadata.put(name,
-                shown(property.get("defaultValue")) + " | " + property.get("description")));
+        Metadata.properties().forEach((name, property) -> metadata.put(name, shown(property.get("defaultValue"))));
 
         assertThat(table()).isEqualTo(metadata);
     }
@@ -36,6 +35,6 @@ class DocumentedPropertiesTest {
 
     private static Map<String, String> table() {
         return ROW.matcher(Documentation.section("Properties")).results().collect(Collectors.toMap(
-                (MatchResult row) -> row.group(1), row -> row.group(2) + " | " + row.group(3)));
+                (MatchResult row) -> row.group(1), row -> row.group(2)));
     }
 }

@@ -14,7 +14,7 @@ final class RedisReports implements Reports {
 
     // snippet: fenced-redis
     RedisReports(RedisClient client) {
-        writes = FencedWrites.create(client); // connects now, and blocks for it: call it once, at start-up
+        writes = FencedWrites.create(client); // blocks until connected
         redis = client.connect().reactive();
     }
 

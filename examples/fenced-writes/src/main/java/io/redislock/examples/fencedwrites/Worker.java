@@ -23,7 +23,7 @@ final class Worker {
     /** Emits whether the report was accepted. Fails as {@code withLock} does. */
     Mono<Boolean> publish(String id) {
         // snippet: fenced
-        LockOptions fenced = LockOptions.defaults()
+        LockOptions fenced = locks.defaults()
                 .waitAtMost(Duration.ofSeconds(20))
                 .fenced();
 

@@ -1,6 +1,5 @@
 package io.redislock.examples.coroutines
 
-import io.redislock.LockOptions
 import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.reactor.acquireAndAwait
 import io.redislock.reactor.extendAndAwait
@@ -17,7 +16,7 @@ internal class ByHand(private val locks: ReactiveRedisLocks, private val story: 
     }
 
     // snippet: kotlin-handle
-    private val tenSeconds = LockOptions.defaults().expiry(Duration.ofSeconds(10))
+    private val tenSeconds = locks.defaults().expiry(Duration.ofSeconds(10))
 
     suspend fun longTask(): String {
         val lock = locks.acquireAndAwait("long-task", tenSeconds) ?: return "not started: the lock is busy"
@@ -25,7 +24,7 @@ internal class ByHand(private val locks: ReactiveRedisLocks, private val story: 
             firstHalf()
             return if (lock.extendAndAwait(Duration.ofSeconds(30))) secondHalf() else "stopped: the lock is lost"
         } finally {
-            lock.releaseAndAwait() // sent and awaited also when this coroutine was cancelled
+            lock.releaseAndAwait() // runs even after cancellation
         }
     }
     // end

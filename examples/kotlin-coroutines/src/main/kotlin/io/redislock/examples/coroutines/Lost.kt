@@ -1,7 +1,6 @@
 package io.redislock.examples.coroutines
 
 import io.redislock.LockLostException
-import io.redislock.LockOptions
 import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.reactor.RedisLock
 import io.redislock.reactor.releaseAndAwait
@@ -22,9 +21,9 @@ internal class Lost(private val locks: ReactiveRedisLocks, private val story: St
     }
 
     // snippet: kotlin-lost
-    private val renewed = LockOptions.defaults()
-        .expiry(Duration.ofSeconds(30)) // how long the lock outlives a process that died
-        .autoRenew(Duration.ofMinutes(10)) // renewed every 10 s, for 10 minutes at most
+    private val renewed = locks.defaults()
+        .expiry(Duration.ofSeconds(30)) // renewed every 10 s
+        .autoRenew(Duration.ofMinutes(10)) // maximum hold
 
     suspend fun importAll(rows: Flow<String>): String =
         try {

@@ -1,6 +1,5 @@
 package io.redislock.examples.coroutines
 
-import io.redislock.LockOptions
 import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.reactor.withLockAndAwait
 import java.time.Duration
@@ -18,7 +17,7 @@ internal class Scoped(private val locks: ReactiveRedisLocks, private val story: 
     }
 
     // snippet: kotlin-scoped
-    private val options = LockOptions.defaults()
+    private val options = locks.defaults()
         .expiry(Duration.ofSeconds(30))
         .waitAtMost(Duration.ofSeconds(2))
 

@@ -1,7 +1,6 @@
 package io.redislock.examples.coroutines
 
 import io.redislock.LockNotAcquiredException
-import io.redislock.LockOptions
 import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.reactor.withLockAndAwait
 import kotlinx.coroutines.CompletableDeferred
@@ -29,7 +28,7 @@ internal class SkippedIfBusy(private val locks: ReactiveRedisLocks, private val 
     }
 
     // snippet: kotlin-skip
-    private val once = LockOptions.defaults().noWait() // one attempt
+    private val once = locks.defaults().noWait() // one attempt
 
     suspend fun nightlyReport(write: suspend () -> String): String =
         try {

@@ -25,12 +25,12 @@ final class BothLocks {
     <T> Mono<T> withBothLocks(String key, Mono<T> work) {
         RLockReactive old = redisson.reactive().getLock(key);
         return locks.withLock(key, lock -> {
-            long owner = ThreadLocalRandom.current().nextLong(); // Redisson's owner, a new one for each call
+            long owner = ThreadLocalRandom.current().nextLong(); // unique per call
             return Mono.usingWhen(
-                    // Goes on when the call is cancelled, which then unlocks. Else Redisson may leave the lock behind.
+                    // cache() survives cancellation, so the lock cannot leak.
                     Mono.just(old.lock(owner).thenReturn(true).cache()),
                     locked -> locked.flatMap(acquired -> work),
-                    // As withLock: whether or not the release succeeds, the result of the work stands.
+                    // A failed unlock must not replace the result.
                     locked -> locked.onErrorReturn(true).flatMap(acquired -> old.unlock(owner)).onErrorComplete());
         });
     }

@@ -46,9 +46,9 @@ class ShedLockTest {
 
     // snippet: shedlock-job
     Mono<Void> report() {
-        LockOptions job = LockOptions.defaults().noWait().holdAtLeast(Duration.ofMinutes(10));
+        LockOptions job = locks.defaults().noWait().holdAtLeast(Duration.ofMinutes(10));
         return locks.withLock("nightly-report", job, lock -> writeReport())
-                .onErrorComplete(LockNotAcquiredException.class); // another instance runs it, or has just run it
+                .onErrorComplete(LockNotAcquiredException.class); // skip if busy
     }
     // end
 

@@ -62,7 +62,7 @@ final class CachedReport {
         Mono<String> cached = Mono.defer(() -> redis.get("report:" + id));
         return cached
                 .switchIfEmpty(locks.withLock("rebuild:" + id, options,
-                        lock -> cached.switchIfEmpty(build(id)))) // looks again: it may have been built by now
+                        lock -> cached.switchIfEmpty(build(id)))) // check again under the lock
                 .onErrorResume(LockNotAcquiredException.class, busy -> cached.switchIfEmpty(Mono.error(busy)));
     }
     // end

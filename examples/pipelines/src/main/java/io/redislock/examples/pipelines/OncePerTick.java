@@ -63,7 +63,7 @@ final class OncePerTick {
     Mono<Outcome> run(long tick) {
         return locks.withLock("cleanup", SKIP_IF_BUSY, lock -> lastTick()
                         .flatMap(last -> last >= tick
-                                ? Mono.just(Outcome.DONE_BEFORE) // by a process whose clock is ahead
+                                ? Mono.just(Outcome.DONE_BEFORE) // by another instance
                                 : job.apply(tick).then(markDone(tick)).thenReturn(Outcome.RUN)))
                 .onErrorReturn(LockNotAcquiredException.class, Outcome.BUSY);
     }

@@ -35,10 +35,10 @@ final class LosingUse {
 
     Mono<Void> chapter() {
         // snippet: renew
-        LockOptions renewed = LockOptions.defaults()
-                .name("nightly") // the tag "lock" of its meters
-                .expiry(Duration.ofSeconds(30)) // how long the lock outlives a process that died
-                .autoRenew(Duration.ofMinutes(10)); // renewed every 10 s, for 10 minutes at most
+        LockOptions renewed = locks.defaults()
+                .name("nightly") // metrics tag
+                .expiry(Duration.ofSeconds(30)) // renewed every 10 s
+                .autoRenew(Duration.ofMinutes(10)); // maximum hold
         // end
         // snippet: lost
         Mono<String> report = locks.withLock("report", renewed, lock -> write(lock))
@@ -49,7 +49,7 @@ final class LosingUse {
                 locks.acquire("outbox", renewed),
                 lock -> messages()
                         .concatMap(message -> lock.state() == LockState.HELD ? send(lock, message) : Mono.empty())
-                        .takeUntilOther(lock.lost()), // cancels the sending when the lock is lost
+                        .takeUntilOther(lock.lost()),
                 RedisLock::release);
         // end
         return story.chapter("Losing: somebody deletes the keys of locks that are held",

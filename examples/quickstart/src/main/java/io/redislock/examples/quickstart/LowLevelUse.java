@@ -21,7 +21,7 @@ final class LowLevelUse {
     Mono<Void> chapter() {
         // snippet: low-level
         Mono<String> updated = Mono.defer(() -> {
-            String value = "stock-taking:" + UUID.randomUUID(); // a new one for each subscription
+            String value = "stock-taking:" + UUID.randomUUID(); // unique per subscription
             return Mono.usingWhen(
                     locks.take("resource:inventory", value, Duration.ofSeconds(30)).filter(taken -> taken),
                     taken -> updateInventory(),

@@ -62,7 +62,7 @@ public final class Quickstart {
             // snippet: create
             ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client)
                     .keyPrefix("quickstart:")
-                    .build(); // connects now, and blocks for it: call it once, at start-up
+                    .build(); // blocks until connected
             // end
             Flux.concat(
                             new ScopedUse(locks, story).chapter(),

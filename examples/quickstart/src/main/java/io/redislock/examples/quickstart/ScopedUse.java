@@ -19,9 +19,9 @@ final class ScopedUse {
 
     Mono<Void> chapter() {
         // snippet: scoped
-        LockOptions options = LockOptions.defaults()
+        LockOptions options = locks.defaults()
                 .expiry(Duration.ofSeconds(30))
-                .retry(5, Duration.ofMillis(200));
+                .waitAtMost(Duration.ofSeconds(5));
 
         Mono<String> receipt = locks.withLock("resource:order:123", options, lock -> processOrder(123));
         // end

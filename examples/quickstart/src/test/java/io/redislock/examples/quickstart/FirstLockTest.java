@@ -24,8 +24,8 @@ class FirstLockTest {
         try (EmbeddedRedis redis = EmbeddedRedis.start()) {
             String redisUri = redis.uri();
             // snippet: first
-            RedisClient redisClient = RedisClient.create(redisUri); // a URI such as redis://localhost:6379
-            ReactiveRedisLocks locks = ReactiveRedisLocks.create(redisClient); // once, at start-up
+            RedisClient redisClient = RedisClient.create(redisUri); // redis://localhost:6379
+            ReactiveRedisLocks locks = ReactiveRedisLocks.create(redisClient); // once, at startup
 
             Mono<Receipt> receipt = locks.withLock("order:123", lock -> charge(order));
             // end

@@ -28,7 +28,7 @@ class OutageUseTest {
         Mono<String> patient = locks.withLock("report", lock -> write())
                 .retryWhen(Retry.fixedDelay(60, Duration.ofSeconds(1))
                         .filter(LockUnavailableException.class::isInstance)
-                        .onRetryExhaustedThrow((retry, last) -> last.failure())); // else the error is Reactor's
+                        .onRetryExhaustedThrow((retry, last) -> last.failure())); // keep the original error
         // end
 
         redis.kill();

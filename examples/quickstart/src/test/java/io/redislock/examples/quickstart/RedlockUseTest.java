@@ -21,7 +21,7 @@ class RedlockUseTest {
         List<String> uris = redis.stream().map(EmbeddedRedis::uri).toList();
         // snippet: redlock
         List<RedisClient> servers = uris.stream().map(RedisClient::create).toList();
-        ReactiveRedisLocks locks = ReactiveRedisLocks.redlock(servers); // connects now, and blocks for it
+        ReactiveRedisLocks locks = ReactiveRedisLocks.redlock(servers); // blocks until connected
         // end
         try {
             redis.get(0).close();
