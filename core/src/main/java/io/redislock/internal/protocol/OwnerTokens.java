@@ -45,6 +45,12 @@ public final class OwnerTokens {
         return new OwnerToken(new String(digits, StandardCharsets.ISO_8859_1));
     }
 
+    /** Whether a value contains a token of the process that made this one. */
+    public static boolean hasSiblingOf(String token, String value) {
+        return token.length() == 2 * RANDOM_BYTES + COUNTER_DIGITS
+                && value.contains(token.substring(0, 2 * RANDOM_BYTES));
+    }
+
     /** Draws the random part anew. May block for a moment: keep it off event loops. */
     public void redraw() {
         try {

@@ -36,7 +36,7 @@ class AccessErrorsTest {
             "user noevalsha on >secret ~* +@all -evalsha",
             "user noeval on >secret ~* +@all -eval",
             "user noset on >secret ~* +@all -set",
-            "user nodel on >secret ~* +@all -del");
+            "user nodel on >secret ~* +@all -@write +set");
 
     private final String key = FIXTURE.freshKey();
 

@@ -151,7 +151,9 @@ class AclTest {
 
     private void assertNothingRefused(Acl acl, List<? extends RedisServer> servers) {
         if (acl == Acl.DOCUMENTED) {
-            servers.forEach(server -> assertThat(deployment.at(server).aclLog()).isEmpty());
+            // The optional commands for releases are found by trying.
+            servers.forEach(server -> assertThat(deployment.at(server).aclLog())
+                    .map(refusal -> refusal.get("object")).isSubsetOf("delex", "delifeq"));
         }
     }
 

@@ -106,7 +106,7 @@ public final class LettuceLockStore implements LockStore {
         if (key.sharing().isShared()) {
             return shared.onLease("release", OwnedReply::parse, key, value, Duration.ZERO, timeout);
         }
-        return script(LockScript.RELEASE, OwnedReply::parse, timeout, key, value);
+        return connections.to(key.onTheWire()).releasing().release(connections, key.onTheWire(), value, timeout);
     }
 
     @Override

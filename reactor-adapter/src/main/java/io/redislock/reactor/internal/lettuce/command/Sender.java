@@ -17,4 +17,7 @@ public interface Sender {
 
     /** The server does not know the plain commands of an acquisition. */
     void acquireByScript();
+
+    /** The server has refused a {@link ConditionalDelete}. */
+    void releaseByScript();
 }

@@ -88,6 +88,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
     private static final int BEGUN = 1;
     private static final int GONE = 2;
 
+    private final Words words;
     private final Listener<R> listener;
     private volatile int sending;
     private boolean asksFirst;
@@ -100,9 +101,9 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
     /** Lettuce's callbacks for the end of the command; {@link #OVER} once they have run. */
     private volatile @Nullable BiConsumer<? super R, Throwable> onEnd;
 
-    StoreCommand(ProtocolKeyword type, CommandOutput<String, String, R> output, CommandArgs<String, String> args,
-            Listener<R> listener) {
-        super(type, output, args);
+    StoreCommand(ProtocolKeyword type, CommandOutput<String, String, R> output, Words words, Listener<R> listener) {
+        super(type, output);
+        this.words = words;
         this.listener = listener;
     }
 
@@ -141,8 +142,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
      *
      * @param type of a command that only reads: it is sent even if this one is withdrawn at the last moment
      */
-    <S> StoreCommand<R> followedBy(ProtocolKeyword type, CommandOutput<String, String, S> output,
-            CommandArgs<String, String> args) {
+    <S> StoreCommand<R> followedBy(ProtocolKeyword type, CommandOutput<String, String, S> output, Words args) {
         second = new StoreCommand<>(type, output, args, new Listener<>() {
 
             @Override
@@ -269,12 +269,17 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
     }
 
     @Override
+    public CommandArgs<String, String> getArgs() {
+        return words.toArgs();
+    }
+
+    @Override
     public void encode(ByteBuf buf) {
         WRITES.updateAndGet(this, written -> written == WITHDRAWN ? 1 : written + 1);
         if (outbox != null) {
             outbox.encoding();
         }
-        super.encode(buf);
+        words.encode(getType(), buf);
         if (isDone() && outbox != null) {
             outbox.afterwards(false, listener::onWrittenLate);
         }

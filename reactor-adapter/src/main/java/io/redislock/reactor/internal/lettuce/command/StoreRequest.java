@@ -4,7 +4,6 @@ import io.lettuce.core.codec.StringCodec;
 import io.lettuce.core.output.CommandOutput;
 import io.lettuce.core.output.IntegerOutput;
 import io.lettuce.core.output.StatusOutput;
-import io.lettuce.core.protocol.CommandArgs;
 import io.lettuce.core.protocol.CommandType;
 import io.redislock.internal.protocol.LockScript;
 import java.nio.ByteBuffer;
@@ -27,7 +26,7 @@ public abstract class StoreRequest<R> {
 
     private final String key;
 
-    private StoreRequest(String key) {
+    StoreRequest(String key) {
         this.key = key;
     }
 
@@ -52,23 +51,22 @@ public abstract class StoreRequest<R> {
     }
 
     public static StoreRequest<Optional<String>> get(String key) {
-        return new Plain<>(CommandType.GET, key, ValueIfPresent::new, () -> args().addKey(key));
+        return new Plain<>(CommandType.GET, key, ValueIfPresent::new, Words.of(key));
     }
 
     /** SET .. GET, which Redis knows since 6.2. */
     public static StoreRequest<Optional<String>> swap(String key, String value, String expiryMillis) {
-        return new Plain<>(CommandType.SET, key, ValueIfPresent::new,
-                () -> args().addKey(key).addValue(value).add("GET").add("PX").add(expiryMillis));
+        return new Plain<>(CommandType.SET, key, ValueIfPresent::new, Words.of(key, value, "GET", "PX", expiryMillis));
     }
 
     public static StoreRequest<Long> expire(String key, String expiryMillis) {
         return new Plain<>(CommandType.PEXPIRE, key, () -> new IntegerOutput<>(StringCodec.UTF8),
-                () -> args().addKey(key).add(expiryMillis));
+                Words.of(key, expiryMillis));
     }
 
     /** Asks for an answer only. */
     public static StoreRequest<String> ping() {
-        return new Plain<>(CommandType.PING, NO_KEY, () -> new StatusOutput<>(StringCodec.UTF8), StoreRequest::args);
+        return new Plain<>(CommandType.PING, NO_KEY, () -> new StatusOutput<>(StringCodec.UTF8), Words.of());
     }
 
     /** A plain command, or EVALSHA. */
@@ -78,10 +76,6 @@ public abstract class StoreRequest<R> {
     public @Nullable StoreCommand<R> reworded(StoreCommand<R> refused, String error,
             StoreCommand.Listener<R> listener) {
         return null;
-    }
-
-    private static CommandArgs<String, String> args() {
-        return new CommandArgs<>(StringCodec.UTF8);
     }
 
     /** What GET answers. */
@@ -101,10 +95,9 @@ public abstract class StoreRequest<R> {
 
         private final CommandType type;
         private final Supplier<CommandOutput<String, String, R>> output;
-        private final Supplier<CommandArgs<String, String>> args;
+        private final Words args;
 
-        Plain(CommandType type, String key, Supplier<CommandOutput<String, String, R>> output,
-                Supplier<CommandArgs<String, String>> args) {
+        Plain(CommandType type, String key, Supplier<CommandOutput<String, String, R>> output, Words args) {
             super(key);
             this.type = type;
             this.output = output;
@@ -113,7 +106,7 @@ public abstract class StoreRequest<R> {
 
         @Override
         public StoreCommand<R> command(StoreCommand.Listener<R> listener) {
-            return new StoreCommand<>(type, output.get(), args.get(), listener);
+            return new StoreCommand<>(type, output.get(), args, listener);
         }
     }
 
@@ -144,8 +137,7 @@ public abstract class StoreRequest<R> {
 
         private StoreCommand<Long> command(CommandType type, String text, StoreCommand.Listener<Long> listener) {
             return new StoreCommand<>(type, new IntegerOutput<>(StringCodec.UTF8),
-                    args().add(text).add(1 + companions.size()).addKey(key()).addKeys(companions).addValues(values),
-                    listener);
+                    Words.ofScript(text, key(), companions, values), listener);
         }
     }
 
@@ -187,27 +179,25 @@ public abstract class StoreRequest<R> {
 
         private final String token;
         private final String expiryMillis;
-        private final Script script;
 
         Acquisition(String key, String token, String expiryMillis) {
             super(key);
             this.token = token;
             this.expiryMillis = expiryMillis;
-            this.script = new Script(LockScript.ACQUIRE, key, NONE, new String[] {token, expiryMillis});
         }
 
         @Override
         public StoreCommand<Long> command(StoreCommand.Listener<Long> listener) {
             AcquireOutput output = new AcquireOutput(token);
-            CommandArgs<String, String> set = args().addKey(key()).addValue(token).add("NX").add("GET").add("PX")
-                    .add(expiryMillis);
+            Words set = Words.of(key(), token, "NX", "GET", "PX", expiryMillis);
             return new StoreCommand<>(CommandType.SET, output, set, listener)
-                    .followedBy(CommandType.PTTL, output.remaining(), args().addKey(key()));
+                    .followedBy(CommandType.PTTL, output.remaining(), Words.of(key()));
         }
 
         @Override
         public @Nullable StoreCommand<Long> reworded(StoreCommand<Long> refused, String error,
                 StoreCommand.Listener<Long> listener) {
+            Script script = new Script(LockScript.ACQUIRE, key(), NONE, new String[] {token, expiryMillis});
             if (error.equals(AcquireOutput.SHARED)) {
                 return script.command(listener);
             }

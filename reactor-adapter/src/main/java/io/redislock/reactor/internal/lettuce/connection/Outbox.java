@@ -85,6 +85,11 @@ public final class Outbox implements Sender {
         primary.acquire(Acquiring.SCRIPT);
     }
 
+    @Override
+    public void releaseByScript() {
+        primary.releasing().byScript();
+    }
+
     public @Nullable StatefulRedisConnection<String, String> connection() {
         return connection;
     }

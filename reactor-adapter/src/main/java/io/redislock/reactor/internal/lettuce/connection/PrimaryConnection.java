@@ -68,6 +68,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     private volatile boolean refusing;
     private volatile boolean closed;
     private volatile Acquiring acquiring = Acquiring.FIRST;
+    private volatile Releasing releasing = new Releasing(this);
 
     /**
      * @param connection used and closed by this alone
@@ -131,6 +132,10 @@ public final class PrimaryConnection extends Connections implements RedisConnect
 
     public void acquire(Acquiring from) {
         acquiring = from;
+    }
+
+    public Releasing releasing() {
+        return releasing;
     }
 
     public Outbox outbox() {
@@ -347,6 +352,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     private void serves() {
         found();
         acquiring = Acquiring.FIRST;
+        releasing = new Releasing(this);
         tell(to -> to.connected(Objects.requireNonNull(outbox.connection())));
         if (dropped != null) {
             dropped.connected();

@@ -1,0 +1,107 @@
+package io.redislock.reactor.internal.lettuce.command;
+
+import io.lettuce.core.codec.StringCodec;
+import io.lettuce.core.output.CommandOutput;
+import io.lettuce.core.output.IntegerOutput;
+import io.lettuce.core.protocol.CommandType;
+import io.lettuce.core.protocol.ProtocolKeyword;
+import io.redislock.internal.protocol.LockScript;
+import io.redislock.internal.protocol.OwnerTokens;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import org.jspecify.annotations.Nullable;
+
+/** The commands that delete a key if it holds a value, for a fraction of the time that the release script takes. */
+@SuppressWarnings("deprecation") // ProtocolKeyword.name(), which every enum has
+public enum ConditionalDelete implements ProtocolKeyword {
+
+    /** Redis 8.4 and later. */
+    DELEX,
+    /** Valkey 9 and later. */
+    DELIFEQ;
+
+    private final byte[] bytes = name().getBytes(StandardCharsets.US_ASCII);
+
+    @Override
+    public byte[] getBytes() {
+        return bytes;
+    }
+
+    /** Succeeds, without deleting anything, if the server knows the command and the user may run it. */
+    public StoreRequest<Long> trial(String key) {
+        return new StoreRequest<>(key) {
+            @Override
+            public StoreCommand<Long> command(StoreCommand.Listener<Long> listener) {
+                return delete(key, "redislock:no-owner-7f3a9c51", new IntegerOutput<>(StringCodec.UTF8), listener);
+            }
+        };
+    }
+
+    /** Answers as {@link LockScript#RELEASE} does, and falls back to it. */
+    public StoreRequest<Long> release(String key, String value) {
+        return new Deletion(key, value);
+    }
+
+    private StoreCommand<Long> delete(String key, String value, CommandOutput<String, String, Long> output,
+            StoreCommand.Listener<Long> listener) {
+        return new StoreCommand<>(this, output, this == DELEX ? Words.of(key, "IFEQ", value) : Words.of(key, value),
+                listener);
+    }
+
+    private final class Deletion extends StoreRequest<Long> {
+
+        /** Stands for an error, so that the key is read: the answer is 0 for an absent key and for another value. */
+        private static final String NOT_DELETED = "The key was not deleted";
+
+        private final String value;
+
+        Deletion(String key, String value) {
+            super(key);
+            this.value = value;
+        }
+
+        @Override
+        public StoreCommand<Long> command(StoreCommand.Listener<Long> listener) {
+            return delete(key(), value, new IntegerOutput<>(StringCodec.UTF8) {
+                @Override
+                public void set(long deleted) {
+                    super.set(deleted);
+                    if (deleted == 0) {
+                        setError(NOT_DELETED);
+                    }
+                }
+            }, listener);
+        }
+
+        @Override
+        public @Nullable StoreCommand<Long> reworded(StoreCommand<Long> refused, String error,
+                StoreCommand.Listener<Long> listener) {
+            if (error.equals(NOT_DELETED)) {
+                return new StoreCommand<>(CommandType.GET, new AbsentOrOther(value), Words.of(key()), listener);
+            }
+            StoreRequest<Long> script = script(LockScript.RELEASE, key(), new String[] {value});
+            if (refused.getType() == ConditionalDelete.this
+                    && (error.startsWith("ERR") || error.startsWith("NOPERM"))) {
+                refused.sender().releaseByScript();
+                return script.command(listener);
+            }
+            return script.reworded(refused, error, listener);
+        }
+    }
+
+    /** The attempt of the next local waiter follows a release in the same write. If it won, the key was absent. */
+    private static final class AbsentOrOther extends CommandOutput<String, String, Long> {
+
+        private final String released;
+
+        AbsentOrOther(String released) {
+            super(StringCodec.UTF8, 0L);
+            this.released = released;
+        }
+
+        @Override
+        public void set(@Nullable ByteBuffer holder) {
+            output = holder == null || OwnerTokens.hasSiblingOf(released, codec.decodeValue(holder)) ? 0L : -1L;
+        }
+    }
+}
