@@ -14,7 +14,7 @@ public abstract class Ticket extends Deadline {
     @Nullable Ticket ahead;
     @Nullable Ticket behind;
     long sinceNanos;
-    boolean urgent;
+    @Nullable TicketQueue queue;
     boolean inFlight;
     private volatile @Nullable Window window;
 

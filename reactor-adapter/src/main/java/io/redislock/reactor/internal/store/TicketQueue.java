@@ -13,19 +13,16 @@ final class TicketQueue {
     }
 
     void add(Ticket ticket) {
+        ticket.queue = this;
         link(last, ticket);
         link(ticket, null);
     }
 
-    /** Returns false when the ticket was not waiting. It must not be in another queue. */
-    boolean remove(Ticket ticket) {
-        if (ticket.ahead == null && ticket != first) {
-            return false;
-        }
+    void remove(Ticket ticket) {
+        ticket.queue = null;
         link(ticket.ahead, ticket.behind);
         ticket.ahead = null;
         ticket.behind = null;
-        return true;
     }
 
     private void link(@Nullable Ticket ahead, @Nullable Ticket behind) {

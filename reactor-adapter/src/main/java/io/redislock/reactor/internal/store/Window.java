@@ -18,6 +18,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>Under lasting overload every call would reach the front just before its timeout, and the server would work only
  * for callers that have left. So a call that can no longer be answered in time is not sent.
+ * After an outage longer than their timeout, the calls that piled up get only spare capacity: otherwise new calls would
+ * be slow for as long as it takes to catch up.
  */
 public final class Window {
 
@@ -29,6 +31,8 @@ public final class Window {
     private final WindowSize size;
     private final TicketQueue ordinaryQueue = new TicketQueue();
     private final TicketQueue urgentQueue = new TicketQueue();
+    private final TicketQueue backlog = new TicketQueue();
+    private long lastLeftNanos;
     private boolean lastWasUrgent;
     /** The command in flight that has filled the window. */
     private @Nullable Ticket filling;
@@ -38,6 +42,7 @@ public final class Window {
     public Window(LongSupplier nanoTime) {
         this.nanoTime = nanoTime;
         this.deadlines = new Deadlines(nanoTime);
+        this.lastLeftNanos = nanoTime.getAsLong();
         this.size = new WindowSize(nanoTime.getAsLong());
     }
 
@@ -50,16 +55,16 @@ public final class Window {
         }
         deadlines.set(ticket, ticket.timeout);
         ticket.sinceNanos = now;
-        ticket.urgent = urgent;
         queue(urgent).add(ticket);
         return false;
     }
 
     /** Returns false when the ticket was not waiting. */
     synchronized boolean remove(Ticket ticket) {
-        if (!queue(ticket.urgent).remove(ticket)) {
+        if (ticket.queue == null) {
             return false;
         }
+        ticket.queue.remove(ticket);
         ticket.unset();
         return true;
     }
@@ -91,13 +96,16 @@ public final class Window {
             }
             ticket.inFlight = false;
             inFlight--;
+            long now = nanoTime.getAsLong();
+            setAsideAfter(Math.min(now - lastLeftNanos, now - ticket.sinceNanos));
+            lastLeftNanos = now;
             if (timed) {
-                size.answered(nanoTime.getAsLong() - ticket.sinceNanos, ticket == filling, ticket.timeout.toNanos());
+                size.answered(now - ticket.sinceNanos, ticket == filling, ticket.timeout.toNanos());
             }
             if (ticket == filling) {
                 filling = null;
             }
-            if (first() == null || draining) { // commands that fail at once would nest, one for each ticket
+            if (next() == null || draining) { // commands that fail at once would nest, one for each ticket
                 return;
             }
             draining = true;
@@ -107,12 +115,26 @@ public final class Window {
         }
     }
 
+    private void setAsideAfter(long silenceNanos) {
+        for (Ticket ticket = ordinaryQueue.first(); ticket != null && ticket.timeout.toNanos() < silenceNanos;
+                ticket = ordinaryQueue.first()) {
+            ordinaryQueue.remove(ticket);
+            backlog.add(ticket);
+        }
+    }
+
+    private @Nullable Ticket next() {
+        Ticket first = first();
+        return first == null && inFlight < size.limit() / 2 ? backlog.first() : first;
+    }
+
     private synchronized @Nullable Runnable nextStep() {
-        Ticket next = first();
+        Ticket next = next();
         if (next == null || inFlight >= size.limit()) {
             draining = false;
             return null;
         }
+        boolean urgent = next.queue == urgentQueue;
         remove(next);
         long now = nanoTime.getAsLong();
         long timeout = next.timeout.toNanos();
@@ -121,7 +143,7 @@ public final class Window {
             return next::turnAway;
         }
         admit(next, now);
-        lastWasUrgent = next.urgent;
+        lastWasUrgent = urgent;
         Duration left = next.timeout.minusNanos(waited - waited % Math.max(1, timeout / TIMEOUT_PARTS));
         return () -> next.send(left);
     }

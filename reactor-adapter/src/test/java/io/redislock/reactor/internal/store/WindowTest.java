@@ -55,6 +55,21 @@ class WindowTest {
     }
 
     @Test
+    void newCallsDoNotWaitForTheBacklogOfAnOutage() {
+        serviceNanos = SECOND / 5500;
+        freeAtNanos = 5 * SECOND;
+        Call afterTheOutage = new Call();
+        List<Long> answered = new ArrayList<>();
+        afterTheOutage.afterAnswer = () -> answered.add(now());
+        time.schedule(() -> afterTheOutage.enter(window, false), 6, TimeUnit.SECONDS);
+
+        arrive(5000, 8);
+
+        assertThat(answered).singleElement().matches(nanos -> nanos < 6 * SECOND + SECOND / 4);
+        assertThat(inTime + late + notSent).isEqualTo(40_001);
+    }
+
+    @Test
     void roundTripOfMoreThanHalfTheTimeoutIsNotTakenForOverload() {
         roundTripNanos = SECOND * 12 / 10;
 
