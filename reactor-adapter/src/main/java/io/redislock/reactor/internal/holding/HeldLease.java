@@ -56,7 +56,8 @@ public final class HeldLease extends Deadline {
     private final long startNanos;
     /** When the server has deleted the key at the latest, by the local clock. */
     private volatile long keyEndNanos;
-    private final Sinks.One<LockLoss> lost = Sinks.one();
+    /** Needs no serializing: the lease decides whether it was lost or released first. */
+    private final Sinks.One<LockLoss> lost = Sinks.unsafe().one();
     private volatile @Nullable Renewal renewal;
     /** That of the subscriber that acquired the lock, for commands without a subscriber. */
     private volatile ContextView context = Context.empty();

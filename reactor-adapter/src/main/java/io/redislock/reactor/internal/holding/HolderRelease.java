@@ -31,7 +31,7 @@ public final class HolderRelease {
 
     private final HeldLease held;
     private final LockEnvironment environment;
-    private final Sinks.One<Outcome> outcome = Sinks.one();
+    private final Sinks.One<Outcome> outcome = Sinks.unsafe().one(); // there is one outcome
     private volatile int begun;
     private ContextView context = Context.empty();
     private volatile @Nullable LockLoss foundLoss;

@@ -10,6 +10,7 @@ import io.redislock.reactor.internal.time.Deadlines;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import reactor.core.CoreSubscriber;
+import reactor.core.publisher.Hooks;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 
@@ -35,7 +36,8 @@ public record LockEnvironment(LockStore store, OwnerTokens tokens, LeaseClock cl
      * one's context says, so that the command belongs to the right trace.
      */
     public static <T> void send(Mono<T> command, CoreSubscriber<T> subscriber) {
-        command.contextWrite(same -> same).subscribe(subscriber);
+        (Hooks.isAutomaticContextPropagationEnabled() ? command.contextWrite(same -> same) : command)
+                .subscribe(subscriber);
     }
 
     /**

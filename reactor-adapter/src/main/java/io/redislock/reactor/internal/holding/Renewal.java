@@ -21,19 +21,17 @@ final class Renewal extends Deadline {
 
     private final HeldLease held;
     private final WeakReference<Object> handle;
-    private final RenewalSchedule schedule;
     private final ContextView context;
     private volatile boolean stopped;
 
     Renewal(HeldLease held, Object handle, ContextView context) {
         this.held = held;
         this.handle = new WeakReference<>(handle);
-        this.schedule = new RenewalSchedule(held.options().expiry());
         this.context = context;
     }
 
     void begin() {
-        plan(schedule.untilNext(held.lease().remaining())); // it may have been delivered late
+        plan(schedule().untilNext(held.lease().remaining())); // it may have been delivered late
     }
 
     /** Plans no further renewal. {@link Extensions} takes care of one in flight. */
@@ -42,11 +40,16 @@ final class Renewal extends Deadline {
         unset();
     }
 
+    /** Not kept, because it would add to each held lock. */
+    private RenewalSchedule schedule() {
+        return new RenewalSchedule(held.options().expiry());
+    }
+
     private void plan(Duration delay) {
-        long period = schedule.period().toNanos();
+        long period = schedule().period().toNanos();
         long early = period - delay.toNanos();
         Duration in = early > period / 2 ? delay : delay.plusNanos(early % (period / PARTS));
-        held.environment().deadlines().set(this, early > period / 2 ? schedule.period() : in, in);
+        held.environment().deadlines().set(this, early > period / 2 ? schedule().period() : in, in);
         if (stopped) {
             unset(); // it was stopped in between
         }
@@ -61,11 +64,11 @@ final class Renewal extends Deadline {
             held.onDropped();
             return;
         }
-        Duration timeout = schedule.timeout(held.options().commandTimeout());
+        Duration timeout = schedule().timeout(held.options().commandTimeout());
         new SubscribedFirst<>(with -> held.extend(held.options().expiry(), timeout, true, context)).subscribe(ours -> {
             if (ours) {
-                plan(schedule.untilNext(held.lease().remaining()));
+                plan(schedule().untilNext(held.lease().remaining()));
             }
-        }, failure -> plan(schedule.untilRetry()));
+        }, failure -> plan(schedule().untilRetry()));
     }
 }

@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.operator;
 
 import java.util.ArrayList;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 import reactor.util.Logger;
 import reactor.util.Loggers;
 
@@ -13,8 +14,17 @@ public final class Steps {
 
     private static final Logger LOG = Loggers.getLogger("io.redislock.reactor.Steps");
 
-    private List<Runnable> commands = List.of();
-    private List<Runnable> signals = List.of();
+    /** Mostly there is one of each at most, which needs no list. */
+    private @Nullable Runnable commands;
+    private @Nullable Runnable signals;
+
+    private record Several(List<Runnable> steps) implements Runnable {
+
+        @Override
+        public void run() {
+            steps.forEach(Steps::run);
+        }
+    }
 
     public void send(Runnable command) {
         commands = with(command, commands);
@@ -24,18 +34,31 @@ public final class Steps {
         signals = with(signal, signals);
     }
 
-    private static List<Runnable> with(Runnable step, List<Runnable> earlier) {
-        if (earlier.isEmpty()) {
-            return List.of(step); // mostly the only one
+    private static Runnable with(Runnable step, @Nullable Runnable earlier) {
+        if (earlier instanceof Several several) {
+            several.steps.add(step);
+            return several;
         }
-        List<Runnable> all = earlier.size() == 1 ? new ArrayList<>(earlier) : earlier;
-        all.add(step);
-        return all;
+        return earlier == null ? step : new Several(new ArrayList<>(List.of(earlier, step)));
+    }
+
+    /** Moves the steps to a new instance, and leaves this one empty. */
+    public Steps take() {
+        Steps taken = new Steps();
+        taken.commands = commands;
+        taken.signals = signals;
+        commands = null;
+        signals = null;
+        return taken;
     }
 
     public void run() {
-        commands.forEach(Steps::run);
-        signals.forEach(Steps::run);
+        if (commands != null) {
+            run(commands);
+        }
+        if (signals != null) {
+            run(signals);
+        }
     }
 
     /** An exception, mostly one of a caller's subscriber, does not keep the other steps from running. */

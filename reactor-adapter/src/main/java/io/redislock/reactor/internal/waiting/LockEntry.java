@@ -68,7 +68,7 @@ final class LockEntry {
     private Disposable timer = NO_TIMER;
     private long timerNanos = LockTable.NEVER;
     /** What follows from the event that is being handled. */
-    private Steps steps = new Steps();
+    private final Steps steps = new Steps();
 
     LockEntry(LockTable table, String key) {
         this.table = table;
@@ -321,8 +321,7 @@ final class LockEntry {
             long now = table.now();
             event.accept(now);
             decide(now);
-            following = steps;
-            steps = new Steps();
+            following = steps.take();
             table.closing().begin(); // before the entry may end, so that closing waits for what follows
             if (waiters.size() == 0 && attempt == null) {
                 endOrShrink(now);

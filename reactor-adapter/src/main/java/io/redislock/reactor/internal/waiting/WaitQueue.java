@@ -9,6 +9,7 @@ import java.util.Comparator;
 import java.util.Deque;
 import java.util.List;
 import java.util.NavigableSet;
+import java.util.Optional;
 import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
@@ -36,8 +37,10 @@ final class WaitQueue {
     private @Nullable Waiter first;
     private @Nullable Waiter last;
     private int size;
-    /** Exists only while there are waiters: most held locks have none. */
+    /** Created for the second waiter: most keys never have one. */
     private NavigableSet<Waiter> byDueTime = NONE;
+    /** The whole schedule until then. */
+    private @Nullable Waiter scheduledAlone;
     /** Overflows without harm: it only has to tell waiters apart that are due at the same time. */
     private int arrivals;
     private long shortestTimeoutNanos;
@@ -48,10 +51,14 @@ final class WaitQueue {
         Waiter before = last;
         if (before == null) {
             first = waiter;
-            byDueTime = new TreeSet<>(BY_DUE_TIME);
             shortestTimeoutNanos = timeoutNanos;
         } else {
             before.next = waiter;
+            if (byDueTime == NONE) {
+                byDueTime = new TreeSet<>(BY_DUE_TIME);
+                Optional.ofNullable(scheduledAlone).ifPresent(byDueTime::add);
+                scheduledAlone = null;
+            }
             shortestTimeoutNanos = Math.min(shortestTimeoutNanos, timeoutNanos);
         }
         waiter.previous = before;
@@ -65,7 +72,7 @@ final class WaitQueue {
         if (!contains(waiter)) {
             return false;
         }
-        byDueTime.remove(waiter);
+        unschedule(waiter);
         Waiter before = waiter.previous;
         Waiter after = waiter.next;
         if (before == null) {
@@ -125,10 +132,30 @@ final class WaitQueue {
     }
 
     void schedule(Waiter waiter, long dueNanos) {
-        byDueTime.remove(waiter);
+        unschedule(waiter);
         waiter.dueNanos = dueNanos;
         waiter.idle = false;
-        byDueTime.add(waiter);
+        if (byDueTime == NONE) {
+            scheduledAlone = waiter;
+        } else {
+            byDueTime.add(waiter);
+        }
+    }
+
+    private void unschedule(Waiter waiter) {
+        scheduledAlone = null;
+        if (byDueTime != NONE) {
+            byDueTime.remove(waiter);
+        }
+    }
+
+    private @Nullable Waiter earliest() {
+        return byDueTime.isEmpty() ? scheduledAlone : byDueTime.first();
+    }
+
+    private @Nullable Waiter lastAwaiting() {
+        Waiter latest = byDueTime.isEmpty() ? scheduledAlone : byDueTime.last();
+        return latest != null && isAwaiting(latest) ? latest : null;
     }
 
     /** The waiter has no attempt due until its wait ends, unless it is scheduled anew. */
@@ -143,12 +170,18 @@ final class WaitQueue {
 
     /** When the next waiter is due. */
     long nextDueNanos() {
-        return byDueTime.isEmpty() ? LockTable.NEVER : byDueTime.first().dueNanos;
+        Waiter next = earliest();
+        return next == null ? LockTable.NEVER : next.dueNanos;
     }
 
     /** Takes a waiter that is due out of the schedule; {@code null} when there is none. */
     @Nullable Waiter takeDue(long nowNanos) {
-        return nextDueNanos() <= nowNanos ? byDueTime.pollFirst() : null;
+        Waiter next = earliest();
+        if (next == null || next.dueNanos > nowNanos) {
+            return null;
+        }
+        unschedule(next);
+        return next;
     }
 
     /** The answer to the attempt in flight, or to the next one, counts for the waiter. */
@@ -161,17 +194,18 @@ final class WaitQueue {
     }
 
     boolean isAnyAwaiting() {
-        return !byDueTime.isEmpty() && isAwaiting(byDueTime.last());
+        return lastAwaiting() != null;
     }
 
     /** Takes the waiters that await an answer out of the schedule. */
     Collection<Waiter> takeAwaiting() {
-        if (byDueTime.isEmpty()) {
+        if (!isAnyAwaiting()) {
             return Collections.emptyList(); // mostly: the one waiter has got the lock
         }
         Deque<Waiter> awaiting = new ArrayDeque<>();
-        while (isAnyAwaiting()) {
-            awaiting.addFirst(byDueTime.pollLast());
+        for (Waiter waiter = lastAwaiting(); waiter != null; waiter = lastAwaiting()) {
+            unschedule(waiter);
+            awaiting.addFirst(waiter);
         }
         return awaiting;
     }

@@ -253,7 +253,7 @@ public final class Outbox implements Sender {
         if (next == null) {
             return;
         }
-        List<RedisCommand<String, String, ?>> batch = new ArrayList<>();
+        List<RedisCommand<String, String, ?>> batch = new ArrayList<>(2 * Math.max(1, unsentCount.get()));
         int taken = 0;
         for (; next != null; next = unsent.poll()) {
             taken++;
