@@ -1,7 +1,6 @@
 package io.redislock.benchmarks;
 
 import io.redislock.benchmarks.suites.Suite;
-import java.net.URI;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -28,7 +27,7 @@ class ArgumentsTest {
 
     @Test
     void allIsEverySuite() {
-        assertThat(((Arguments.Run) Arguments.of("all")).suites()).hasSize(11);
+        assertThat(((Arguments.Run) Arguments.of("all")).suites()).hasSize(13);
     }
 
     @Test

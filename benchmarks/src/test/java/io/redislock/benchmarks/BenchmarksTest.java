@@ -60,6 +60,21 @@ class BenchmarksTest {
     }
 
     @Test
+    void eachKindIsComparedWithRedisson() {
+        assertThat(benchmarks.run("kinds", "--seconds", "1")).isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(8)
+                .contains("64 permits", "8 permits", "readers", "two keys", "redisson");
+    }
+
+    @Test
+    void waitingForAReplicaIsComparedWithTheOrdinaryLock() {
+        assertThat(benchmarks.run("replicas", "--seconds", "1")).isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8)).contains("ordinary", "replicas(1)");
+    }
+
+    @Test
     void aMistakeIsExplainedWithTheUsage() {
         assertThat(benchmarks.run("nonsense")).isEqualTo(2);
         assertThat(progress.toString(StandardCharsets.UTF_8))

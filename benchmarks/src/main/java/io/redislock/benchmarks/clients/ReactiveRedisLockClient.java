@@ -1,16 +1,16 @@
 package io.redislock.benchmarks.clients;
 
-import java.time.Duration;
-
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import java.time.Duration;
+import java.util.List;
 import reactor.core.publisher.Mono;
 
 /** This library, with its default options but for the lease and how long a caller waits. */
-final class ReactiveRedisLockClient implements LockClient {
+final class ReactiveRedisLockClient implements KindsClient {
 
     private final LockOptions once;
     private final LockOptions patient;
@@ -37,6 +37,21 @@ final class ReactiveRedisLockClient implements LockClient {
     @Override
     public <T> Mono<T> withLock(String key, Mono<T> work) {
         return locks.withLock(key, patient, lock -> work);
+    }
+
+    @Override
+    public Mono<Boolean> permitCycle(String key, int limit) {
+        return locks.acquire(key, patient.permits(limit)).flatMap(RedisLock::release);
+    }
+
+    @Override
+    public Mono<Boolean> readCycle(String key) {
+        return locks.acquire(key, patient.readLock()).flatMap(RedisLock::release);
+    }
+
+    @Override
+    public Mono<Boolean> twoKeyCycle(String first, String second) {
+        return locks.withLocks(List.of(first, second), patient, held -> Mono.just(true));
     }
 
     @Override

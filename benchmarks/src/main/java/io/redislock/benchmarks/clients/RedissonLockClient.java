@@ -1,12 +1,12 @@
 package io.redislock.benchmarks.clients;
 
+import io.lettuce.core.RedisURI;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
-
-import io.lettuce.core.RedisURI;
 import org.redisson.Redisson;
 import org.redisson.api.RLockReactive;
+import org.redisson.api.RPermitExpirableSemaphoreReactive;
 import org.redisson.api.RedissonClient;
 import org.redisson.api.RedissonReactiveClient;
 import org.redisson.config.Config;
@@ -16,7 +16,7 @@ import reactor.core.publisher.Mono;
  * Redisson's reactive lock, with its default settings but for the threads and the subscriptions. The owner is a number
  * instead of a thread, and the lease is given, so that its watchdog has nothing to do.
  */
-final class RedissonLockClient implements LockClient {
+final class RedissonLockClient implements KindsClient {
 
     private final AtomicLong owners = new AtomicLong();
     private final long leaseMillis;
@@ -60,6 +60,31 @@ final class RedissonLockClient implements LockClient {
             RLockReactive lock = reactive.getLock(key);
             return lock.lock(leaseMillis, TimeUnit.MILLISECONDS, owner)
                     .thenReturn((Grant) () -> lock.unlock(owner));
+        });
+    }
+
+    @Override
+    public Mono<Boolean> permitCycle(String key, int limit) {
+        RPermitExpirableSemaphoreReactive semaphore = reactive.getPermitExpirableSemaphore(key);
+        semaphore.delete().then(semaphore.trySetPermits(limit)).block();
+        return Mono.defer(() -> semaphore.acquire(leaseMillis, TimeUnit.MILLISECONDS))
+                .flatMap(permit -> semaphore.release(permit).thenReturn(true));
+    }
+
+    @Override
+    public Mono<Boolean> readCycle(String key) {
+        return cycleOf(reactive.getReadWriteLock(key).readLock());
+    }
+
+    @Override
+    public Mono<Boolean> twoKeyCycle(String first, String second) {
+        return cycleOf(reactive.getMultiLock(reactive.getLock(first), reactive.getLock(second)));
+    }
+
+    private Mono<Boolean> cycleOf(RLockReactive lock) {
+        return Mono.defer(() -> {
+            long owner = owners.incrementAndGet();
+            return lock.lock(leaseMillis, TimeUnit.MILLISECONDS, owner).then(lock.unlock(owner)).thenReturn(true);
         });
     }
 

@@ -5,7 +5,6 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.LongAdder;
 import java.util.function.IntFunction;
 import java.util.function.Supplier;
-
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
@@ -43,6 +42,14 @@ public final class Load {
                     (begun.sum() - done.sum()) + " of " + begun.sum() + " steps did not get their lock");
         }
         return steps / elapsed;
+    }
+
+    /** Steps per second, where each worker subscribes to the same step again and again. */
+    public static double repeating(int workers, double seconds, IntFunction<Mono<Boolean>> stepOfWorker) {
+        return perSecond(workers, seconds, worker -> {
+            Mono<Boolean> step = stepOfWorker.apply(worker);
+            return () -> step;
+        });
     }
 
     private static Mono<Void> repeated(
