@@ -42,12 +42,14 @@ final class GuardedTransaction {
 
     /**
      * Between cancelling a body and rolling back. Another thread may be about to send a statement; if the ROLLBACK
-     * overtook it, it would run in auto-commit mode. Nothing signals that the thread is done, so this is a margin of
-     * several scheduler time slices.
+     * overtook it, it would run in auto-commit mode. Nothing signals that an asynchronous step is done, so this is a
+     * margin of several scheduler time slices.
      */
     private static final Duration ROLLBACK_DELAY = Duration.ofMillis(50);
 
     private final Sinks.Empty<Void> cancellation = Sinks.empty();
+    /** The subscribe call of the body has returned, and with it the statements that it sent synchronously. */
+    private final Sinks.Empty<Void> subscribed = Sinks.empty();
     private final Sinks.Empty<Void> ended = Sinks.empty();
     private final Set<GuardedTransaction> children = ConcurrentHashMap.newKeySet();
     private final @Nullable GuardedTransaction parent;
@@ -116,12 +118,14 @@ final class GuardedTransaction {
     }
 
     /** Reactor throws these at the thread that began the transaction, so Spring would never roll back. */
-    private static Flux<Object> signallingFatalErrors(Publisher<Object> body) {
+    private Flux<Object> signallingFatalErrors(Publisher<Object> body) {
         return Flux.from(subscriber -> {
             try {
                 body.subscribe(subscriber);
             } catch (RuntimeException | Error fatal) {
                 subscriber.onError(fatal);
+            } finally {
+                subscribed.tryEmitEmpty();
             }
         });
     }
@@ -144,7 +148,8 @@ final class GuardedTransaction {
         boolean mayWrite = bodyRunning && !context.get(TransactionContext.class).isCurrentTransactionReadOnly();
         // A suspended transaction that goes on needs its own connection back at once.
         boolean callerResumes = callerSynchronizations != null && (parent == null || !parent.cancelled);
-        return mayWrite && !callerResumes ? Mono.delay(ROLLBACK_DELAY).then(failure) : failure;
+        return mayWrite && !callerResumes
+                ? subscribed.asMono().then(Mono.delay(ROLLBACK_DELAY)).then(failure) : failure;
     }
 
     private static @Nullable Set<TransactionSynchronization> synchronizations(ContextView context) {

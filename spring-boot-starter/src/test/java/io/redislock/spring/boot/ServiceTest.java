@@ -32,6 +32,7 @@ import static org.awaitility.Awaitility.await;
 @ExtendWith(OutputCaptureExtension.class)
 class ServiceTest {
 
+    private static final LockOptions PATIENT = LockOptions.defaults().commandTimeout(Await.PATIENCE);
     private static final String WITHOUT_WEB = "--spring.main.web-application-type=none";
 
     private static EmbeddedRedis redis;
@@ -57,7 +58,7 @@ class ServiceTest {
     @Test
     void locksAreCountedInTheMetersOfTheService() throws Exception {
         ReactiveRedisLocks locks = service.getBean(ReactiveRedisLocks.class);
-        locks.withLock("service:1", LockOptions.defaults().name("counted"), lock -> Mono.just("done")).block(Await.PATIENCE);
+        locks.withLock("service:1", PATIENT.name("counted"), lock -> Mono.just("done")).block(Await.PATIENCE);
 
         HttpResponse<String> answer = get(service,
                 "/actuator/metrics/redislock.acquire?tag=outcome:acquired&tag=lock:counted");
@@ -109,7 +110,7 @@ class ServiceTest {
     @Test
     void locksOfTheServiceAreShownWithoutTheValuesThatReleaseThem() throws Exception {
         RedisLock lock = service.getBean(ReactiveRedisLocks.class)
-                .acquire("shown/1", LockOptions.defaults().fenced()).block(Await.PATIENCE);
+                .acquire("shown/1", PATIENT.fenced()).block(Await.PATIENCE);
 
         String all = get(service, "/actuator/redislocks").body();
         String one = get(service, "/actuator/redislocks/shown/1").body();

@@ -2,7 +2,7 @@ package io.redislock.spring.boot;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 
 import io.redislock.reactor.ReactiveRedisLocks;
@@ -28,6 +28,7 @@ import org.springframework.transaction.interceptor.MatchAlwaysTransactionAttribu
 import org.springframework.transaction.interceptor.TransactionInterceptor;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
 
 /** The lock waits for the transactions begun inside it, however they are declared, and for no others. */
 @ExtendWith(OutputCaptureExtension.class)
@@ -132,9 +133,15 @@ class TransactionKindsTest extends TransactionFixture {
     void cancellingOnlyAJoinedMethodLetsTheTransactionCommit() {
         runner().run(context -> {
             Accounts accounts = context.getBean(Accounts.class);
-            Mono<Object> abandoned = accounts.required(Mono.never()).take(Duration.ofMillis(20));
-            accounts.lockedTransaction(abandoned.then(work)).block(Await.PATIENCE);
+            Sinks.Empty<Void> impatience = Sinks.empty();
+            Mono<Void> abandoned = accounts.required(steps.step("joined")).takeUntilOther(impatience.asMono());
+            steps.pause("joined");
+            CompletableFuture<Void> call = accounts.lockedTransaction(abandoned.then(work)).toFuture();
+            steps.awaitStart("joined");
 
+            impatience.tryEmitEmpty();
+
+            assertThat(call).succeedsWithin(Await.PATIENCE);
             assertThat(steps.historyAtRelease()).isEqualTo("begin work commit release");
         });
     }

@@ -23,6 +23,7 @@ import org.springframework.data.redis.core.ReactiveStringRedisTemplate;
 import org.springframework.transaction.reactive.TransactionalOperator;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
 import reactor.core.scheduler.Schedulers;
 
 /** However a transaction under a lock ends, it has ended before the lock is released. */
@@ -110,11 +111,30 @@ class TransactionOutcomesTest extends TransactionFixture {
         runner().run(context -> {
             Accounts accounts = context.getBean(Accounts.class);
             AtomicLong cancelledAt = new AtomicLong();
-            cancelDuring("work", accounts.lockedTransaction(work.doOnCancel(() -> cancelledAt.set(System.nanoTime()))));
+            // then() hands out its subscription before the step starts, so the cancel is seen when it is made.
+            Mono<Void> timed = Mono.empty().then(work).doOnCancel(() -> cancelledAt.set(System.nanoTime()));
+            cancelDuring("work", accounts.lockedTransaction(timed));
 
             steps.awaitStart("rollback");
 
             assertThat(Duration.ofNanos(System.nanoTime() - cancelledAt.get())).isGreaterThan(Duration.ofMillis(49));
+        });
+    }
+
+    @Test
+    void rollbackWaitsForAMethodThatIsStillOnTheStack() {
+        runner().run(context -> {
+            Sinks.Empty<Void> disconnect = Sinks.empty();
+            CompletableFuture<Boolean> overtaken = new CompletableFuture<>();
+            Mono<Void> stalling = Mono.fromRunnable(() -> {
+                CompletableFuture.runAsync(disconnect::tryEmitEmpty).join();
+                overtaken.complete(Await.within(Duration.ofMillis(300), () -> steps.history().contains("rollback")));
+            });
+
+            context.getBean(Accounts.class).lockedTransaction(stalling).takeUntilOther(disconnect.asMono()).subscribe();
+
+            assertThat(overtaken).succeedsWithin(Await.PATIENCE).isEqualTo(false);
+            assertThat(steps.historyAtRelease()).isEqualTo("begin rollback release");
         });
     }
 
