@@ -46,7 +46,8 @@ final class LockProblems implements WebExceptionHandler {
             retryAfter(exchange, busy.holderRemaining().orElse(Duration.ZERO)); // an estimate
             return answer(exchange, problem(HttpStatus.CONFLICT, "busy",
                     busy.heldHereFor().isEmpty() ? "The lock is held by another request or process."
-                            : "The lock is held by another request, or by this one: locks are not reentrant."));
+                            : "The lock is held by another request, or by this one: locks are not reentrant "
+                                    + "by default."));
         }
         if (failure instanceof LockUnavailableException) {
             retryAfter(exchange, UNTIL_REDIS_IS_BACK);

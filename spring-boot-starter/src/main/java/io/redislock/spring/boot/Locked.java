@@ -43,9 +43,23 @@ public @interface Locked {
 
     /**
      * {@return the key: an expression in Spring's language, in which {@code #id} is the argument of this name} A key
-     * that is always the same stands in quotes of its own: {@code @Locked("'nightly-report'")}.
+     * that is always the same stands in quotes of its own: {@code @Locked("'nightly-report'")}. Set either
+     * this or {@link #keys()}.
      */
-    String value();
+    String value() default "";
+
+    /**
+     * {@return several keys, of which all or none are acquired} Each is an expression as in {@link #value()}, and may
+     * also yield a collection or an array of keys. A call that yields no key at all fails. See
+     * {@link io.redislock.reactor.ReactiveRedisLocks#withLocks(java.util.Collection, LockOptions,
+     * java.util.function.Function) withLocks}.
+     *
+     * <pre>
+     * &#64;Locked(keys = {"'account:' + #from", "'account:' + #to"})
+     * &#64;Locked(keys = "#ids.!['account:' + #this]")
+     * </pre>
+     */
+    String[] keys() default {};
 
     /** {@return the name of this kind of lock in metrics, see {@link LockOptions#name(String)}} */
     String name() default "";
@@ -83,4 +97,22 @@ public @interface Locked {
      * {@link LockOptions#finishOnCancel()}.
      */
     boolean finishOnCancel() default false;
+
+    /**
+     * {@return how many calls may hold the key at a time, from 1 to 1,000} Unless it is set, the key is not a
+     * semaphore. Cannot be combined with {@link #readLock()}. See {@link LockOptions#permits(int)}.
+     */
+    int permits() default Integer.MIN_VALUE;
+
+    /**
+     * {@return whether to share the key with other readers} A method that locks the same key without this attribute is
+     * a writer. See {@link LockOptions#readLock()}.
+     */
+    boolean readLock() default false;
+
+    /**
+     * {@return whether a call from work that holds the key joins that lease instead of waiting for it} Set it on the
+     * inner method. See {@link LockOptions#reentrant()}.
+     */
+    boolean reentrant() default false;
 }

@@ -1,7 +1,10 @@
 package io.redislock.spring.boot;
 
 import java.lang.reflect.Method;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collection;
+import java.util.Collections;
 import java.util.List;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -13,6 +16,7 @@ import org.springframework.core.DefaultParameterNameDiscoverer;
 import org.springframework.core.ParameterNameDiscoverer;
 import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
+import org.springframework.core.convert.TypeDescriptor;
 import org.springframework.expression.EvaluationContext;
 import org.springframework.expression.Expression;
 import org.springframework.expression.ExpressionException;
@@ -22,12 +26,15 @@ import org.springframework.expression.spel.ast.VariableReference;
 import org.springframework.expression.spel.standard.SpelExpression;
 import org.springframework.expression.spel.standard.SpelExpressionParser;
 import org.springframework.util.ClassUtils;
+import org.springframework.util.CollectionUtils;
 
 /** The key of a {@link Locked} method: an expression over its arguments. */
 final class LockedKey {
 
     private static final ParameterNameDiscoverer NAMES = new DefaultParameterNameDiscoverer();
     private static final List<String> ALWAYS_KNOWN = List.of("this", "root");
+    private static final TypeDescriptor TEXT = TypeDescriptor.valueOf(String.class);
+    private static final String LOCK_EACH = "To lock each element, write keys = \"#ids.!['order:' + #this]\".";
 
     private final Method method;
     private final Expression expression;
@@ -36,10 +43,15 @@ final class LockedKey {
     /** The parameter names where the annotation is written, which may be an interface or a superclass. */
     private final List<String> annotatedNames;
     private final boolean spellsNull;
+    private final boolean several;
 
-    /** @throws LocksNotStartedException when it could never be a key */
-    LockedKey(Method method, String text, LockedWarnings warnings) {
+    /**
+     * @param several whether a collection or an array stands for its elements, as in {@link Locked#keys()}
+     * @throws LocksNotStartedException when it could never be a key
+     */
+    LockedKey(Method method, String text, boolean several, LockedWarnings warnings) {
         this.method = method;
+        this.several = several;
         this.warnings = warnings;
         this.names = names(method);
         this.annotatedNames = MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY).get(Locked.class)
@@ -64,7 +76,7 @@ final class LockedKey {
         }
     }
 
-    String of(@Nullable Object[] arguments) {
+    List<String> of(@Nullable Object[] arguments) {
         try {
             return evaluate(arguments);
         } catch (ExpressionException failed) {
@@ -72,9 +84,31 @@ final class LockedKey {
         }
     }
 
-    private String evaluate(@Nullable Object[] arguments) {
+    private List<String> evaluate(@Nullable Object[] arguments) {
         LockedKeyParts parts = new LockedKeyParts();
-        String key = expression.getValue(context(arguments, parts), String.class);
+        EvaluationContext context = context(arguments, parts);
+        if (!several) {
+            return List.of(checked(expression.getValue(context, String.class), parts));
+        }
+        List<String> keys = new ArrayList<>();
+        for (Object element : elements(expression.getValue(context))) {
+            String key = (String) parts.convertValue(element, TypeDescriptor.forObject(element), TEXT);
+            if (parts.hasJoined()) {
+                throw badKey("joins a collection or an array into one key. " + LOCK_EACH, null);
+            }
+            keys.add(checked(key, parts));
+        }
+        return keys;
+    }
+
+    private static Collection<?> elements(@Nullable Object value) {
+        if (value == null || !LockedKeyParts.isSeveral(value.getClass())) {
+            return Collections.singleton(value);
+        }
+        return value instanceof Collection<?> collection ? collection : CollectionUtils.arrayToList(value);
+    }
+
+    private String checked(@Nullable String key, LockedKeyParts parts) {
         if (key == null) {
             throw badKey("is null: " + expression.getExpressionString(), null);
         }
@@ -92,8 +126,7 @@ final class LockedKey {
                     "Reject the null before the call, or name a default: (#id ?: 'none').");
         }
         if (parts.hasCollection()) {
-            warnings.warn("a collection or an array is joined into one key, so its elements are not locked",
-                    "Lock each element in a call of its own, or use a key that covers all of them.");
+            warnings.warn("a collection or an array is joined into one key, so its elements are not locked", LOCK_EACH);
         }
         return key;
     }

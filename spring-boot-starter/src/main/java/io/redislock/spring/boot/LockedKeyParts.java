@@ -33,6 +33,7 @@ final class LockedKeyParts implements TypeConverter {
 
     private final List<@Nullable Object> values = new ArrayList<>();
     private final Set<Class<?>> converted = new HashSet<>();
+    private boolean joined;
 
     /** The expression has read this argument. */
     void read(@Nullable Object argument) {
@@ -53,6 +54,7 @@ final class LockedKeyParts implements TypeConverter {
         if (value != null && !(value instanceof String) && target.getType() == String.class) {
             values.add(value);
             converted.add(value.getClass());
+            joined |= isSeveral(value.getClass());
         }
         return STANDARD.convertValue(value, source, target);
     }
@@ -63,10 +65,20 @@ final class LockedKeyParts implements TypeConverter {
                 value instanceof CharSequence text && text.toString().contains("null"));
     }
 
-    /** Whether several values were joined. An array of bytes or characters counts as one. */
+    /** Whether several values seem to have been joined. Choosing among overloaded methods can look the same. */
     boolean hasCollection() {
-        return converted.stream().anyMatch(type -> Collection.class.isAssignableFrom(type)
-                || Map.class.isAssignableFrom(type) || type.isArray() && type != byte[].class && type != char[].class);
+        return converted.stream().anyMatch(type -> isSeveral(type) || Map.class.isAssignableFrom(type));
+    }
+
+    /** Whether several values were certainly joined. */
+    boolean hasJoined() {
+        return joined;
+    }
+
+    /** Whether this is a collection or an array. An array of bytes or characters counts as one value. */
+    static boolean isSeveral(Class<?> type) {
+        return Collection.class.isAssignableFrom(type)
+                || type.isArray() && type != byte[].class && type != char[].class;
     }
 
     /** The classes that {@link Object#toString} wrote into the key, also from within a record or a collection. */

@@ -3,6 +3,8 @@ package io.redislock.spring.boot;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiFunction;
 import java.util.function.Function;
@@ -15,6 +17,8 @@ import io.redislock.LockOptions;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.composed.SeveralKeys;
+import io.redislock.reactor.internal.work.GuardedWork;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import org.springframework.aop.ProxyMethodInvocation;
@@ -34,6 +38,8 @@ import reactor.core.publisher.Mono;
 final class LockedMethod {
 
     private static final int NOT_OVERRIDABLE = Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL;
+    /** The default of {@link Locked#permits()}. Not 0 or -1, which someone might write to mean none or unlimited. */
+    private static final int PERMITS_NOT_SET = Integer.MIN_VALUE;
     private static final String FLOW = "kotlinx.coroutines.flow.Flow";
     private static final Pattern WITHOUT_UNIT = Pattern.compile("\\+?0*[1-9]\\d*");
 
@@ -41,7 +47,8 @@ final class LockedMethod {
     private final Supplier<ReactiveRedisLocks> locks;
     private final UnaryOperator<String> placeholders;
     private final LockedWarnings warnings;
-    private final LockedKey key;
+    private final boolean severalKeys;
+    private final List<LockedKey> keys;
     private final Supplier<LockOptions> options;
     private final boolean skipIfBusy;
     private final boolean suspending;
@@ -79,7 +86,8 @@ final class LockedMethod {
             warnings.warn("the name " + WireText.shown(locked.name()) + " is taken literally",
                     "Write a fixed name, or set redislock.name.");
         }
-        this.key = new LockedKey(method, locked.value(), warnings);
+        this.severalKeys = locked.keys().length > 0;
+        this.keys = parseKeys(locked);
         if (!Boolean.getBoolean(AbstractAotProcessor.AOT_PROCESSING)) { // properties may be set later
             options(locked, LockOptions.defaults()); // refuses bad values now
         }
@@ -91,15 +99,36 @@ final class LockedMethod {
                 + " cannot work: " + why + ".", action, cause);
     }
 
+    private List<LockedKey> parseKeys(Locked locked) {
+        if (severalKeys != locked.value().isEmpty()) {
+            throw refused(method, severalKeys ? "it has both value and keys" : "it has no key",
+                    "Write either @Locked(\"'order:' + #id\") or @Locked(keys = {\"#from\", \"#to\"}).", null);
+        }
+        return Arrays.stream(severalKeys ? locked.keys() : new String[] {locked.value()})
+                .map(text -> new LockedKey(method, text, severalKeys, warnings)).toList();
+    }
+
     private LockOptions options(Locked locked, LockOptions defaults) {
         LockOptions options = locked.skipIfBusy() ? defaults.noWait() : defaults;
         options = locked.name().isEmpty() ? options : options.name(locked.name());
         options = locked.fenced() ? options.fenced() : options;
         options = locked.finishOnCancel() ? options.finishOnCancel() : options;
+        options = locked.reentrant() ? options.reentrant() : options;
+        options = shared(options, locked);
         options = with(options, "expiry", locked.expiry(), LockOptions::expiry);
         options = with(options, "waitAtMost", locked.waitAtMost(), LockOptions::waitAtMost);
         options = with(options, "autoRenew", locked.autoRenew(), LockOptions::autoRenew);
         return with(options, "atLeast", locked.atLeast(), LockOptions::holdAtLeast);
+    }
+
+    private LockOptions shared(LockOptions soFar, Locked locked) {
+        try {
+            LockOptions options = locked.readLock() ? soFar.readLock() : soFar;
+            return locked.permits() == PERMITS_NOT_SET ? options : options.permits(locked.permits());
+        } catch (IllegalArgumentException bad) {
+            throw refused(method, bad.getMessage(),
+                    "Set either permits, to the number of calls that may run at a time, or readLock, or neither.", bad);
+        }
     }
 
     private LockOptions with(LockOptions soFar, String attribute, String text,
@@ -125,7 +154,7 @@ final class LockedMethod {
     Object result(ProxyMethodInvocation invocation, Object advice) {
         Locking locking = work -> Flux.defer(() -> {
             AtomicBoolean begun = new AtomicBoolean(); // from then on, a busy lock is one that the work wanted
-            return locks.get().<Object>withLockMany(key.of(invocation.getArguments()), options.get(), lock -> {
+            return withLocks(invocation.getArguments(), lock -> {
                 begun.set(true);
                 return work.apply(lock);
             }).onErrorResume(LockNotAcquiredException.class,
@@ -141,6 +170,20 @@ final class LockedMethod {
         }
         Flux<Object> result = locking.around(lock -> call(invocation, adapter));
         return adapter.fromPublisher(adapter.isMultiValue() ? result : result.singleOrEmpty());
+    }
+
+    private Flux<Object> withLocks(@Nullable Object[] arguments, Function<RedisLock, Publisher<?>> work) {
+        if (!severalKeys) {
+            return locks.get().withLockMany(keys.get(0).of(arguments).get(0), options.get(), work);
+        }
+        List<String> all = keys.stream().flatMap(key -> key.of(arguments).stream()).toList();
+        if (all.isEmpty()) {
+            throw new IllegalArgumentException("The keys of @Locked on " + ClassUtils.getQualifiedMethodName(method)
+                    + " are empty, so there is nothing to lock. Check for that before the call.");
+        }
+        // A coroutine waits for the release of all keys, so it needs the lock that stands for them, not the map.
+        return GuardedWork.many(
+                SeveralKeys.acquireOrFail(locks.get(), all, options.get().aroundWork()), options.get(), work);
     }
 
     /**

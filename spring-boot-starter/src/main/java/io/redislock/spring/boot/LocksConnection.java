@@ -38,7 +38,7 @@ final class LocksConnection {
     private final UnaryOperator<ReactiveRedisLocks> observed;
     private final boolean failFast;
 
-    private boolean running;
+    private volatile boolean running;
     private int starts;
     private @Nullable Disposable retrying;
     private volatile @Nullable ReactiveRedisLocks current;
@@ -72,7 +72,7 @@ final class LocksConnection {
         return lastFailure;
     }
 
-    synchronized boolean isRunning() {
+    boolean isRunning() {
         return running;
     }
 

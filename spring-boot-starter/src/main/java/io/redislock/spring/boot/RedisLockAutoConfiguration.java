@@ -1,6 +1,7 @@
 package io.redislock.spring.boot;
 
 import java.util.List;
+import java.util.Objects;
 
 import io.lettuce.core.RedisClient;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -63,11 +64,17 @@ public class RedisLockAutoConfiguration {
             listeners.forEach(builder::listener);
             return builder;
         }, locks -> observed(locks, observations.getIfUnique()), properties.failFast());
-        return new SpringRedisLocks(connection, redis.phase(), properties.lockOptions(), listeners);
+        return new SpringRedisLocks(connection, redis.phase(), Objects.requireNonNullElse(properties.keyPrefix(), ""),
+                properties.lockOptions(), listeners);
     }
 
     private static ReactiveRedisLocks observed(ReactiveRedisLocks locks, @Nullable ObservationRegistry registry) {
         return registry == null ? locks : new ObservedLocks(locks, registry);
+    }
+
+    @Bean
+    ReplicasCheck redisLockReplicasCheck(RedisLockProperties properties, ObjectProvider<ReactiveRedisLocks> locks) {
+        return new ReplicasCheck(Objects.requireNonNullElse(properties.replicas(), 0), locks);
     }
 
     /** With a lazy bean the first request would connect and block an event loop, and nothing would fail at start-up. */

@@ -36,6 +36,7 @@ import reactor.core.scheduler.Schedulers;
  * @param autoRenew Maximum time for which a lease is renewed. Unless set, one hour for withLock and annotated methods,
  * and no renewal for acquire.
  * @param finishOnCancel Whether work that has begun runs to its end under the lock when its caller cancels.
+ * @param replicas How many replicas must acknowledge an acquisition or a renewal.
  * @param fenced Whether each acquisition mints a fencing token.
  * @param fencingRetention How long the last fencing token of a key is kept, at least.
  */
@@ -59,6 +60,7 @@ record RedisLockProperties(
         @Nullable Duration commandTimeout,
         @Nullable Duration autoRenew,
         @DefaultValue("false") boolean finishOnCancel,
+        @Nullable Integer replicas,
         @DefaultValue("false") boolean fenced,
         @Nullable Duration fencingRetention) {
 
@@ -93,6 +95,7 @@ record RedisLockProperties(
         options = with(options, "wait-at-most", waitAtMost, LockOptions::waitAtMost);
         options = with(options, "command-timeout", commandTimeout, LockOptions::commandTimeout);
         options = with(options, "auto-renew", autoRenew, LockOptions::autoRenew);
+        options = with(options, "replicas", replicas, LockOptions::replicas);
         // One option has both values, so each is set together with the current value of the other.
         options = with(options, "max-retries", maxRetries, (so, retries) -> so.retry(retries, so.retryDelay()));
         options = with(options, "retry-delay", retryDelay, (so, delay) -> so.retry(so.maxRetries(), delay));

@@ -1,5 +1,7 @@
 package io.redislock.spring.boot;
 
+import java.util.Comparator;
+
 import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import org.jspecify.annotations.Nullable;
@@ -19,7 +21,7 @@ final class RedisLocksEndpoint {
      * A key in Redis, and what this application does with it.
      *
      * @param locked whether the key is locked, by whichever process
-     * @param held the lock that this application has
+     * @param held the lock that this application has; of several readers or permits, the one held longest
      * @param waiting the callers that wait for it here
      */
     record Key(boolean locked, LocksInUse.@Nullable Held held, LocksInUse.@Nullable Waiting waiting) {
@@ -42,7 +44,8 @@ final class RedisLocksEndpoint {
         return key.isEmpty() ? Mono.empty() : locks.query(key).hasElement().map(locked -> {
             LocksInUse here = locks.inUse();
             return new Key(locked,
-                    here.held().stream().filter(held -> held.key().equals(key)).findAny().orElse(null),
+                    here.held().stream().filter(held -> held.key().equals(key))
+                            .max(Comparator.comparing(LocksInUse.Held::heldFor)).orElse(null),
                     here.waiting().stream().filter(waiting -> waiting.key().equals(key)).findAny().orElse(null));
         });
     }

@@ -12,6 +12,7 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.store.Unavailable;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
@@ -39,18 +40,21 @@ class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Initializi
     private final int phase;
     private final LockOptions defaults;
     private final List<LockListener> listeners;
-    private final EnclosingTransactions transactions = new EnclosingTransactions();
+    private final EnclosingTransactions transactions;
 
     /**
      * @param phase that of the connection factory
+     * @param keyPrefix that of the locks
      * @param defaults the options of calls without options of their own
      * @param listeners get the events of acquisitions that fail because Redis was not reached yet
      */
-    SpringRedisLocks(LocksConnection connection, int phase, LockOptions defaults, List<LockListener> listeners) {
+    SpringRedisLocks(LocksConnection connection, int phase, String keyPrefix, LockOptions defaults,
+            List<LockListener> listeners) {
         this.connection = connection;
         this.phase = phase;
         this.defaults = defaults;
         this.listeners = listeners;
+        this.transactions = new EnclosingTransactions(keyPrefix);
     }
 
     @Override
@@ -147,7 +151,10 @@ class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Initializi
                 transactions.warnIfInside(context, key, acquiring);
             }
             ReactiveRedisLocks then = connection.current();
-            return then == null || then == now ? made : call.apply(then);
+            if (then == now) {
+                return made;
+            }
+            return then == null ? notReached(key, acquiring) : call.apply(then);
         });
     }
 
@@ -155,9 +162,10 @@ class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Initializi
     private <T> Mono<T> notReached(String key, @Nullable LockOptions acquiring) {
         LockKey.of("", key);
         return Mono.error(() -> {
+            String closed = connection.isRunning() ? "" : ", and " + Unavailable.CLOSED; // ends a candidacy
             LockUnavailableException failure = new LockUnavailableException(key,
                     "The lock " + WireText.shown(key) + " is unavailable: Redis at " + connection.address()
-                            + " was not reached since the application was started",
+                            + " was not reached since the application was started" + closed,
                     connection.lastFailure(), false);
             if (acquiring != null) {
                 listeners.forEach(listener -> report(listener, acquiring.name(), failure));

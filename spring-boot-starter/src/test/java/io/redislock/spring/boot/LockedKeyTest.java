@@ -75,7 +75,7 @@ class LockedKeyTest {
             String expression, @Nullable Object id, String expected, String warning, CapturedOutput log) {
         LockedKey key = key(expression);
 
-        assertThat(List.of(key.of(new Object[] {id}), key.of(new Object[] {id}))).containsOnly(expected);
+        assertThat(List.of(key.of(new Object[] {id}), key.of(new Object[] {id}))).containsOnly(List.of(expected));
         assertThat(log).containsOnlyOnce("Renaming.pay").contains(warning);
     }
 
@@ -92,7 +92,7 @@ class LockedKeyTest {
     @ParameterizedTest
     @MethodSource("sound")
     void soundKeyGetsNoWarning(String expression, @Nullable Object id, String expected, CapturedOutput log) {
-        assertThat(key(expression).of(new Object[] {id})).isEqualTo(expected);
+        assertThat(key(expression).of(new Object[] {id})).containsExactly(expected);
         assertThat(log).doesNotContain("@Locked");
     }
 
@@ -102,19 +102,62 @@ class LockedKeyTest {
         List<Integer> modifiedConcurrently = lines.subList(0, 1);
         lines.add(2);
 
-        assertThat(key("#id[0]").of(new Object[] {List.of("annulled", modifiedConcurrently)})).isEqualTo("annulled");
+        assertThat(key("#id[0]").of(new Object[] {List.of("annulled", modifiedConcurrently)}))
+                .containsExactly("annulled");
     }
 
     @Test
     void positionComesBeforeANameInTheInterface(CapturedOutput log) {
         Method move = ClassUtils.getMethod(Renaming.class, "move", String.class, String.class);
 
-        assertThat(new LockedKey(move, "#a1", new LockedWarnings(move)).of(new Object[] {"x", "y"})).isEqualTo("y");
+        assertThat(new LockedKey(move, "#a1", false, new LockedWarnings(move)).of(new Object[] {"x", "y"}))
+                .containsExactly("y");
         assertThat(log).contains("is #a0 of the annotated method");
     }
 
+    static Stream<Arguments> several() {
+        return Stream.of(
+                arguments("#id", "a,b", List.of("a,b")),
+                arguments("#id", List.of(1, 2), List.of("1", "2")),
+                arguments("#id", new long[] {1, 2}, List.of("1", "2")),
+                arguments("#id", Set.of(), List.of()),
+                arguments("#id.keySet()", Map.of("a", 1), List.of("a")),
+                arguments("{'a', 'b'}", 7, List.of("a", "b")),
+                arguments("#id.!['order:' + #this]", new int[] {1, 2}, List.of("order:1", "order:2")),
+                arguments("#id.!['order:' + part]", List.of(new Composite(1)), List.of("order:1")));
+    }
+
+    @ParameterizedTest
+    @MethodSource("several")
+    void eachElementIsAKey(String expression, Object id, List<String> expected, CapturedOutput log) {
+        assertThat(keys(expression).of(new Object[] {id})).isEqualTo(expected);
+        assertThat(log).doesNotContain("@Locked");
+    }
+
+    static Stream<Arguments> badElements() {
+        return Stream.of(
+                arguments("'order:' + #id", List.of(1, 2), "#ids.!['order:' + #this]"),
+                arguments("#id", List.of(List.of(1, 2)), "into one key"),
+                arguments("#id", null, "is null"),
+                arguments("#id", new String[] {"a", null}, "is null"),
+                arguments("#id", Map.of("a", 1), "cannot be evaluated"),
+                arguments("#id", Mono.just("a"), "cannot be evaluated"),
+                arguments("#id.!['order:' + #this]", List.of(new Id()), "has no toString()"));
+    }
+
+    @ParameterizedTest
+    @MethodSource("badElements")
+    void keysThatWouldLeaveAnElementUnlockedAreRejected(String expression, @Nullable Object id, String reason) {
+        assertThatIllegalArgumentException().isThrownBy(() -> keys(expression).of(new Object[] {id}))
+                .withMessageContainingAll("Renaming.pay", reason);
+    }
+
+    private static LockedKey keys(String expression) {
+        return new LockedKey(PAY, expression, true, new LockedWarnings(PAY));
+    }
+
     private static LockedKey key(String expression) {
-        return new LockedKey(PAY, expression, new LockedWarnings(PAY));
+        return new LockedKey(PAY, expression, false, new LockedWarnings(PAY));
     }
 
     interface Orders {

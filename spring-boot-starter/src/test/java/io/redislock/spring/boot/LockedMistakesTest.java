@@ -80,7 +80,37 @@ class LockedMistakesTest {
                     Mono<Void> work() {
                         return Mono.empty();
                     }
-                }, "expiry must be at least 3 ms", "30s"));
+                }, "expiry must be at least 3 ms", "30s"),
+                arguments(new Object() {
+                    @Locked
+                    Mono<Void> work(String id) {
+                        return Mono.empty();
+                    }
+                }, "has no key", "Write either"),
+                arguments(new Object() {
+                    @Locked(value = "#id", keys = "#id")
+                    Mono<Void> work(String id) {
+                        return Mono.empty();
+                    }
+                }, "both value and keys", "Write either"),
+                arguments(new Object() {
+                    @Locked(keys = {"#id", "#to"})
+                    Mono<Void> work(String id) {
+                        return Mono.empty();
+                    }
+                }, "no argument to", "Its arguments are: id."),
+                arguments(new Object() {
+                    @Locked(value = "#id", permits = 0)
+                    Mono<Void> work(String id) {
+                        return Mono.empty();
+                    }
+                }, "within [1, 1000]: 0", "the number of calls"),
+                arguments(new Object() {
+                    @Locked(value = "#id", permits = 2, readLock = true)
+                    Mono<Void> work(String id) {
+                        return Mono.empty();
+                    }
+                }, "cannot be combined", "Set either"));
     }
 
     @ParameterizedTest

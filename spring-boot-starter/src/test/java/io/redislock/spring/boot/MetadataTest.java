@@ -27,7 +27,7 @@ class MetadataTest {
                 "redislock.fenced", "redislock.fencing-retention", "redislock.jitter", "redislock.key-prefix",
                 "redislock.max-retries", "redislock.max-retry-delay", "redislock.name", "redislock.problem-details",
                 "redislock.retry-delay", "redislock.wait-at-most", "redislock.drain-timeout", "redislock.max-pending",
-                "redislock.finish-on-cancel");
+                "redislock.finish-on-cancel", "redislock.replicas");
         assertThat(properties.values()).allSatisfy(property -> {
             assertThat(property.get("type")).asString().startsWith("java.");
             assertThat(property.get("description")).asString().endsWith(".").doesNotContain("{@");
@@ -43,6 +43,7 @@ class MetadataTest {
                 .filter(method -> !Modifier.isStatic(method.getModifiers()))
                 .map(method -> method.getName())
                 .filter(name -> !Set.of("noWait", "noRenewal", "aroundWork").contains(name))
+                .filter(name -> !Set.of("permits", "readLock", "reentrant").contains(name)) // chosen for each call
                 .flatMap(name -> name.equals("retry") ? Stream.of("maxRetries", "retryDelay") : Stream.of(name))
                 .map(name -> "redislock." + name.replaceAll("([A-Z])", "-$1").toLowerCase());
 
@@ -65,6 +66,7 @@ class MetadataTest {
         assertThat(defaultOf("auto-renew")).isNull();
         assertThat(defaults.maxHold()).isEmpty();
         assertThat(defaultOf("fenced")).isEqualTo(defaults.isFenced());
+        assertThat(defaultOf("replicas")).isEqualTo(defaults.replicas());
     }
 
     private static Duration duration(String property) throws IOException {

@@ -35,11 +35,12 @@ class PropertiesTest {
         assertThat(options(Map.ofEntries(Map.entry("name", "orders"), Map.entry("expiry", "10s"),
                 Map.entry("max-retries", "7"), Map.entry("retry-delay", "50ms"), Map.entry("max-retry-delay", "1s"),
                 Map.entry("jitter", "0.25"), Map.entry("wait-at-most", "20s"), Map.entry("command-timeout", "1s"),
-                Map.entry("auto-renew", "5m"), Map.entry("fenced", "true"), Map.entry("finish-on-cancel", "true"))))
+                Map.entry("auto-renew", "5m"), Map.entry("fenced", "true"), Map.entry("finish-on-cancel", "true"),
+                Map.entry("replicas", "2"))))
                 .isEqualTo(LockOptions.defaults().name("orders").expiry(Duration.ofSeconds(10))
                         .retry(7, Duration.ofMillis(50)).maxRetryDelay(Duration.ofSeconds(1)).jitter(0.25)
                         .waitAtMost(Duration.ofSeconds(20)).commandTimeout(Duration.ofSeconds(1))
-                        .autoRenew(Duration.ofMinutes(5)).fenced().finishOnCancel());
+                        .autoRenew(Duration.ofMinutes(5)).fenced().finishOnCancel().replicas(2));
     }
 
     @Test
@@ -104,7 +105,7 @@ class PropertiesTest {
     @ParameterizedTest
     @CsvSource({"expiry, 2ms", "expiry, -1s", "max-retries, -1", "retry-delay, 0s", "max-retry-delay, 0s",
         "jitter, 1.5", "wait-at-most, -1s", "command-timeout, 0s", "auto-renew, -1s", "name, ' '", "close-timeout, -1s",
-        "fencing-retention, 0s", "drain-timeout, -1s", "max-pending, 0",
+        "fencing-retention, 0s", "drain-timeout, -1s", "max-pending, 0", "replicas, -1",
         "key-prefix, \ud800"})
     void aValueThatTheLibraryRefusesFailsAtStartUpWithTheNameOfItsProperty(String property, String value) {
         Contexts.on(RedisServer.shared()).withPropertyValues("redislock." + property + "=" + value).run(context -> {

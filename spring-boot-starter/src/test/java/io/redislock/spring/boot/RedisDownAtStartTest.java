@@ -3,6 +3,7 @@ package io.redislock.spring.boot;
 import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 
 import io.redislock.LockListener;
@@ -164,6 +165,31 @@ class RedisDownAtStartTest {
     }
 
     @Test
+    void candidateIsElectedOnceRedisIsThere() {
+        patient.run(context -> {
+            CompletableFuture<Boolean> fenced = context.getBean(ReactiveRedisLocks.class)
+                    .whileLeader(key, lock -> Mono.just(lock.fencingToken().isPresent())).last().toFuture();
+            assertThat(fenced).isNotDone();
+
+            redis.restart();
+
+            assertThat(fenced).succeedsWithin(Await.PATIENCE).isEqualTo(true);
+        });
+    }
+
+    @Test
+    void candidacyEndsWithAContextThatNeverReachedRedis() {
+        patient.run(context -> {
+            CompletableFuture<Void> candidacy = context.getBean(ReactiveRedisLocks.class)
+                    .whileLeader(key, lock -> Mono.never()).then().toFuture();
+
+            context.close();
+
+            assertThat(candidacy).succeedsWithin(Await.PATIENCE);
+        });
+    }
+
+    @Test
     void argumentsAreLookedAtBeforeRedisIsThere() {
         patient.run(context -> {
             ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);
@@ -179,6 +205,7 @@ class RedisDownAtStartTest {
                 locks.release(key, "value"), locks.extend(key, "value", expiry), locks.query(key),
                 locks.withLock(key, lock -> Mono.just("never")),
                 locks.withLock(key, LockOptions.defaults(), lock -> Mono.just("never")),
+                locks.withLocks(List.of(key, key + 2), held -> Mono.just("never")),
                 locks.withLockMany(key, lock -> Flux.just("never")),
                 locks.withLockMany(key, LockOptions.defaults(), lock -> Flux.just("never")));
     }

@@ -33,7 +33,8 @@ abstract class TransactionFixture {
     }
 
     ApplicationContextRunner runner(Class<?> transactions) {
-        return Contexts.on(RedisServer.shared()).withPropertyValues("redislock.key-prefix=" + prefix)
+        return Contexts.on(RedisServer.shared())
+                .withPropertyValues("redislock.key-prefix=" + prefix, "redislock.wait-at-most=1m")
                 .withUserConfiguration(transactions)
                 .withBean(SteppedTransactions.class, () -> steps)
                 .withBean(Accounts.class);
@@ -82,6 +83,24 @@ abstract class TransactionFixture {
         @Locked("'account'")
         @Transactional(noRollbackFor = Throwable.class)
         public <T> Mono<T> neverRolledBack(Mono<T> work) {
+            return work;
+        }
+
+        @Locked(keys = {"'ledger'", "'account'"})
+        @Transactional
+        public <T> Mono<T> twoKeys(Mono<T> work) {
+            return work;
+        }
+
+        @Locked(value = "'account'", readLock = true)
+        @Transactional
+        public <T> Mono<T> reading(Mono<T> work) {
+            return work;
+        }
+
+        @Locked(value = "#key", reentrant = true)
+        @Transactional
+        public <T> Mono<T> reentrant(String key, Mono<T> work) {
             return work;
         }
 

@@ -61,6 +61,27 @@ internal open class TransactionalFunctions : LockedFunctions() {
     ): Flow<Any?> = work
 }
 
+/** The same with two keys, and reentrant. */
+internal open class TwoKeyFunctions : TransactionalFunctions() {
+    @Locked(keys = ["#key", "#key + ':2'"], fenced = true, reentrant = true)
+    override suspend fun suspending(
+        key: String,
+        work: suspend () -> Any?,
+    ): Any? = work()
+
+    @Locked(keys = ["#key", "#key + ':2'"], fenced = true, reentrant = true)
+    override fun flowing(
+        key: String,
+        work: Flow<Any?>,
+    ): Flow<Any?> = work
+
+    @Locked(keys = ["#key", "#key + ':2'"], fenced = true, reentrant = true)
+    override suspend fun both(
+        key: String,
+        work: Flow<Any?>,
+    ): Flow<Any?> = work
+}
+
 @Configuration(proxyBeanMethods = false)
 @EnableTransactionManagement
 internal class CoroutineBeans {
@@ -72,4 +93,7 @@ internal class CoroutineBeans {
 
     @Bean
     fun transactional() = TransactionalFunctions()
+
+    @Bean
+    fun twoKeys() = TwoKeyFunctions()
 }

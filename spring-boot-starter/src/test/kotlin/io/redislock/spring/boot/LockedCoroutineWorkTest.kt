@@ -47,7 +47,7 @@ import reactor.util.context.Context
 internal class LockedCoroutineWorkTest {
     enum class Form { SUSPENDING, FLOW, BOTH }
 
-    private val key = UUID.randomUUID().toString()
+    private var key = UUID.randomUUID().toString()
     private lateinit var application: ApplicationContext
     private val locks get() = application.getBean(ReactiveRedisLocks::class.java)
     private val redis get() = application.getBean(StringRedisTemplate::class.java)
@@ -194,6 +194,21 @@ internal class LockedCoroutineWorkTest {
         }
 
     @Test
+    fun reentrantFunctionJoinsTheLeaseOfItsCaller() =
+        inEachForm { bean, form ->
+            bean.call(form) {
+                val owner = checkNotNull(RedisLock.current().awaitSingleOrNull()).value()
+                for (inner in Form.entries) {
+                    val joined = bean("twoKeys").call(inner) { RedisLock.current().awaitSingleOrNull()?.value() }
+                    assertThat(joined).isEqualTo(owner)
+                }
+                assertThat(redis.opsForValue().get(key)).isEqualTo(owner)
+            }
+
+            assertThat(redis.countExistingKeys(listOf(key, "$key:2"))).isZero()
+        }
+
+    @Test
     fun skippedFunctionReturnsNothing() =
         inApplication {
             redis.opsForValue().set(key, "other", Duration.ofMinutes(1))
@@ -221,19 +236,31 @@ internal class LockedCoroutineWorkTest {
     private fun bean(name: String) = application.getBean(name, LockedFunctions::class.java)
 
     private fun inEachForm(test: suspend CoroutineScope.(LockedFunctions, Form) -> Unit) =
-        inApplication {
-            for (name in listOf("plain", "transactional")) {
+        withApplication {
+            for (name in listOf("plain", "transactional", "twoKeys")) {
                 for (form in Form.entries) {
-                    runCatching { test(bean(name), form) }.onFailure { throw AssertionError("$name, $form", it) }
+                    key = UUID.randomUUID().toString()
+                    runCatching { bounded { test(bean(name), form) } }
+                        .onFailure { throw AssertionError("$name, $form", it) }
                 }
             }
         }
 
-    private fun inApplication(test: suspend CoroutineScope.() -> Unit) {
-        Contexts.on(RedisServer.shared()).withUserConfiguration(CoroutineBeans::class.java).run { context ->
-            application = context
-            mono(Dispatchers.IO) { test() }.block(Await.PATIENCE)
-        }
+    private fun inApplication(test: suspend CoroutineScope.() -> Unit) = withApplication { bounded(test) }
+
+    private fun withApplication(test: () -> Unit) {
+        Contexts
+            .on(RedisServer.shared())
+            .withPropertyValues("redislock.wait-at-most=1m", "redislock.close-timeout=30s")
+            .withUserConfiguration(CoroutineBeans::class.java)
+            .run { context ->
+                application = context
+                test()
+            }
+    }
+
+    private fun bounded(test: suspend CoroutineScope.() -> Unit) {
+        mono(Dispatchers.IO) { test() }.block(Await.PATIENCE)
     }
 
     private inner class SlowCleanUp {
