@@ -2,6 +2,8 @@ package io.redislock.reactor
 
 import io.redislock.LockLoss
 import io.redislock.LockLostException
+import io.redislock.RedisLockException
+import io.redislock.reactor.internal.composed.Candidacy
 import io.redislock.reactor.internal.work.GuardedWork
 import io.redislock.reactor.internal.work.WorkEnd
 import io.redislock.reactor.internal.work.WorkScope
@@ -70,6 +72,20 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
     GuardedWork.lossOf(lock)?.let { throw it }
     return result
 }
+
+/** Runs the block once elected. Returns the next term after a loss, and `null` when the candidacy is over. */
+@JvmSynthetic
+internal suspend fun Candidacy.Term.serve(block: suspend CoroutineScope.(RedisLock) -> Unit): Candidacy.Term? =
+    try {
+        elected().thenLocked(finishOnCancel = false, block)
+        null
+    } catch (failure: RedisLockException) {
+        when {
+            isClosed(failure) -> null
+            isLoss(failure) -> next()
+            else -> throw failure
+        }
+    }
 
 /** A hold may never end, so a loss ends the caller's wait. The release still follows: `cache` passes no cancel on. */
 private fun RedisLock.releaseAfter(holds: Mono<Unit>): Mono<Boolean> =

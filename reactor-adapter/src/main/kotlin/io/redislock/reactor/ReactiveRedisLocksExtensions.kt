@@ -2,12 +2,16 @@ package io.redislock.reactor
 
 import io.redislock.LockNotAcquiredException
 import io.redislock.LockOptions
+import io.redislock.reactor.internal.composed.Candidacy
+import io.redislock.reactor.internal.composed.SeveralKeys
 import io.redislock.reactor.internal.work.WorkScope
 import java.time.Duration
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.currentCoroutineContext
 import kotlinx.coroutines.flow.Flow
+import kotlinx.coroutines.flow.emitAll
+import kotlinx.coroutines.flow.flow
 import kotlinx.coroutines.withContext
 import reactor.core.publisher.Mono
 
@@ -71,6 +75,92 @@ public fun <T> ReactiveRedisLocks.withLockAsFlow(
     options: LockOptions,
     block: suspend (RedisLock) -> Flow<T>,
 ): Flow<T> = lockstepFlow { collector -> withLockAndAwait(key, options) { lock -> block(lock).collect(collector) } }
+
+/** As the other [withLocksAndAwait] with the default options of these locks. */
+public suspend fun <T> ReactiveRedisLocks.withLocksAndAwait(
+    keys: Collection<String>,
+    block: suspend CoroutineScope.(Map<String, RedisLock>) -> T,
+): T = withLocksAndAwait(keys, defaults(), block)
+
+/**
+ * Runs [block] with the lock of each key while holding all of them. The variant of [ReactiveRedisLocks.withLocks] for
+ * coroutines: the keys may be in any order, and share one wait budget.
+ *
+ * Context, errors and cancellation are those of [withLockAndAwait]. Losing one lock cancels the block. Every outcome
+ * releases all keys, also a cancel while some are still awaited.
+ */
+public suspend fun <T> ReactiveRedisLocks.withLocksAndAwait(
+    keys: Collection<String>,
+    options: LockOptions,
+    block: suspend CoroutineScope.(Map<String, RedisLock>) -> T,
+): T = SeveralKeys.acquireOrFail(this, keys, options.aroundWork())
+    .thenLocked(options.isFinishOnCancel) { all -> block(SeveralKeys.parts(all)) }
+
+/** As the other [withLocksAsFlow] with the default options of these locks. */
+public fun <T> ReactiveRedisLocks.withLocksAsFlow(
+    keys: Collection<String>,
+    block: suspend (Map<String, RedisLock>) -> Flow<T>,
+): Flow<T> = withLocksAsFlow(keys, defaults(), block)
+
+/**
+ * As [withLockAsFlow] for several keys, which each collection acquires as [withLocksAndAwait] does. The variant of
+ * [ReactiveRedisLocks.withLocksMany] for coroutines.
+ */
+public fun <T> ReactiveRedisLocks.withLocksAsFlow(
+    keys: Collection<String>,
+    options: LockOptions,
+    block: suspend (Map<String, RedisLock>) -> Flow<T>,
+): Flow<T> {
+    val snapshot = keys.toList()
+    return lockstepFlow { collector -> withLocksAndAwait(snapshot, options) { block(it).collect(collector) } }
+}
+
+/** As the other [whileLeaderAndAwait] with the default options of these locks. */
+public suspend fun ReactiveRedisLocks.whileLeaderAndAwait(
+    key: String,
+    block: suspend CoroutineScope.(RedisLock) -> Unit,
+): Unit = whileLeaderAndAwait(key, defaults(), block)
+
+/**
+ * Runs [block] whenever this caller is the leader for the key. The variant of [ReactiveRedisLocks.whileLeader] for
+ * coroutines; see there for the options and fencing tokens.
+ *
+ * Each term runs the block as [withLockAndAwait] does. A loss cancels it, and the caller stands again once the block
+ * and its children have ended. Returns when the block returns or the locks are closed, and throws what the block
+ * throws. Cancelling ends the wait, or cancels the block and then releases the lock, even with
+ * [LockOptions.finishOnCancel].
+ */
+public suspend fun ReactiveRedisLocks.whileLeaderAndAwait(
+    key: String,
+    options: LockOptions,
+    block: suspend CoroutineScope.(RedisLock) -> Unit,
+) {
+    var term: Candidacy.Term? = Candidacy(this, key, options).first()
+    while (term != null) {
+        term = term.serve(block)
+    }
+}
+
+/** As the other [whileLeaderAsFlow] with the default options of these locks. */
+public fun <T> ReactiveRedisLocks.whileLeaderAsFlow(key: String, block: suspend (RedisLock) -> Flow<T>): Flow<T> =
+    whileLeaderAsFlow(key, defaults(), block)
+
+/**
+ * Emits the elements of the flow that [block] returns for each term, as [withLockAsFlow] does. Each collection is a
+ * candidate, and ends as [whileLeaderAndAwait] does. After a loss it stands again when the collector asks for the next
+ * element. The collector is not part of the work, so a loss does not cancel it.
+ */
+public fun <T> ReactiveRedisLocks.whileLeaderAsFlow(
+    key: String,
+    options: LockOptions,
+    block: suspend (RedisLock) -> Flow<T>,
+): Flow<T> = flow {
+    var term: Candidacy.Term? = Candidacy(this@whileLeaderAsFlow, key, options).first()
+    while (term != null) {
+        // A flow for each term: a producer that was cancelled within emit is out of step with its collector.
+        emitAll(lockstepFlow<T> { collector -> term = term?.serve { block(it).collect(collector) } })
+    }
+}
 
 /** As the other [acquireAndAwait] with the default options of these locks. */
 public suspend fun ReactiveRedisLocks.acquireAndAwait(key: String): RedisLock? = acquire(key).awaitLock()

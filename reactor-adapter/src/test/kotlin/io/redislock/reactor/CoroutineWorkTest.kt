@@ -25,7 +25,7 @@ import org.junit.jupiter.params.provider.EnumSource
 
 /** The lock covers a suspending block or a flow until it has ended, however it ends. In virtual time. */
 internal class CoroutineWorkTest {
-    enum class Form { BLOCK, FLOW }
+    enum class Form { BLOCK, FLOW, BLOCK_WITH_TWO_KEYS, FLOW_WITH_TWO_KEYS }
 
     private val virtual = VirtualLocks()
     private val locks = virtual.locks
@@ -166,6 +166,8 @@ internal class CoroutineWorkTest {
     ) = when (form) {
         Form.BLOCK -> locks.withLockAndAwait(KEY, options) { work() }
         Form.FLOW -> locks.withLockAsFlow(KEY, options) { flow { emit(work()) } }.collect { }
+        Form.BLOCK_WITH_TWO_KEYS -> locks.withLocksAndAwait(KEYS, options) { work() }
+        Form.FLOW_WITH_TWO_KEYS -> locks.withLocksAsFlow(KEYS, options) { flow { emit(work()) } }.collect { }
     }
 
     /** Unconfined, so that the call has got as far as it can whenever the test looks at it. */
@@ -205,12 +207,13 @@ internal class CoroutineWorkTest {
         assertThat(call.isCompleted).isFalse()
         proceed.complete(Unit)
         call.join()
-        assertThat(virtual.store.value(KEY)).isEmpty()
+        KEYS.forEach { assertThat(virtual.store.value(it)).isEmpty() }
         return runCatching { call.await() }.exceptionOrNull()
     }
 
     private companion object {
         const val KEY = "key"
+        val KEYS = listOf("second", KEY)
         val SEVERAL_EXPIRIES: Duration = Duration.ofMinutes(2)
         val FINISHING: LockOptions = LockOptions.defaults().finishOnCancel()
     }
