@@ -5,11 +5,11 @@
 --
 -- Leases have a fixed width and are sorted by deadline. The key expires with the last one, so its PTTL tells the time
 -- on the scale of the deadlines. Unlike TIME, that needs no further permission and survives a move to another clock.
-local key, operation, header, expiry, owners = KEYS[1], ARGV[1], ARGV[2], tonumber(ARGV[3]), ARGV[4]
+local operation, header, expiry, owners = ARGV[1], ARGV[2], tonumber(ARGV[3]), ARGV[4]
 local WIDTH, OWNER = 48, 32
 
-local stored = redis.call('GET', key) or header
-local life = redis.call('PTTL', key)
+local stored = redis.call('GET', KEYS[1]) or header
+local life = redis.call('PTTL', KEYS[1])
 if string.sub(stored, 1, #header) ~= header then
   if operation ~= 'acquire' then
     return operation == 'take' and 0 or -1
@@ -51,20 +51,20 @@ end
 
 local function save()
   if value == header then
-    return redis.call('DEL', key)
+    return redis.call('DEL', KEYS[1])
   end
   local last = deadlineAt(value, #value - WIDTH + 1)
-  local kept = last == keyEnd and not redis.pcall('SET', key, value, 'KEEPTTL').err
+  local kept = last == keyEnd and not redis.pcall('SET', KEYS[1], value, 'KEEPTTL').err
   if not kept then
     local millis = string.format('%.0f', last - now)
     if operation ~= 'acquire' then
       -- A server that is out of memory accepts SET only from a script that has written already.
-      redis.call('PEXPIRE', key, millis)
+      redis.call('PEXPIRE', KEYS[1], millis)
     end
-    redis.call('SET', key, value, 'PX', millis)
+    redis.call('SET', KEYS[1], value, 'PX', millis)
   end
   -- The read keeps the key watched, see acquire.
-  redis.call('PTTL', key)
+  redis.call('PTTL', KEYS[1])
 end
 
 -- release, extend and prolong answer as the scripts of those names. take is prolong for a lease that may be missing.
@@ -89,7 +89,8 @@ end
 -- acquire admits the owners in order while they fit. One that an earlier copy of the command has admitted counts once.
 local writer = find('a-writer-waits')
 local free = writer and 0 or tonumber(ARGV[5]) - (#value - #header) / WIDTH
-local admitted, new = 0, {}
+local admitted = 0
+local new = {}
 for at = 1, #owners, OWNER do
   local owner = string.sub(owners, at, at + OWNER - 1)
   if not find(owner) then
@@ -105,7 +106,8 @@ if admitted == 0 then
 end
 
 -- A fencing token is minted as in acquire_fenced, before anything is taken.
-local token, retention
+local token = nil
+local retention = nil
 if KEYS[2] then
   local last = redis.call('GET', KEYS[2]) or '0'
   if not string.match(last, '^%d+$') then

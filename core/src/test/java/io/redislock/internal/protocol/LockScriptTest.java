@@ -15,7 +15,6 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
-
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -36,7 +35,9 @@ class LockScriptTest {
             LockScript.PROLONG_FENCED, List.of("GET", "PTTL", "PEXPIRE", "PTTL", "GET", "SET", "PTTL",
                     "PEXPIRE"),
             LockScript.SET_FENCED, List.of("EXISTS", "GET", "SET", "SET"),
-            LockScript.DELETE_FENCED, List.of("EXISTS", "GET", "SET", "DEL"));
+            LockScript.DELETE_FENCED, List.of("EXISTS", "GET", "SET", "DEL"),
+            LockScript.SHARED, List.of("GET", "PTTL", "DEL", "SET", "PEXPIRE", "SET", "PTTL", "GET", "TIME", "PTTL",
+                    "SET"));
 
     /** How many arguments beside the keys. */
     private static final Map<LockScript, Integer> ARGUMENTS = Map.of(
@@ -48,14 +49,16 @@ class LockScriptTest {
             LockScript.ACQUIRE_FENCED, 3,
             LockScript.PROLONG_FENCED, 4,
             LockScript.SET_FENCED, 2,
-            LockScript.DELETE_FENCED, 1);
+            LockScript.DELETE_FENCED, 1,
+            LockScript.SHARED, 6);
 
     /** How many keys, where it is not one. */
     private static final Map<LockScript, Integer> KEYS = Map.of(
             LockScript.ACQUIRE_FENCED, 2,
             LockScript.PROLONG_FENCED, 2,
             LockScript.SET_FENCED, 3,
-            LockScript.DELETE_FENCED, 3);
+            LockScript.DELETE_FENCED, 3,
+            LockScript.SHARED, 2);
 
     private static final Pattern CALL = Pattern.compile("redis\\.p?call\\('([A-Z]+)'(?:, ([^,)]+))?");
     private static final Pattern ASSIGNMENT = Pattern.compile("^\\s*(\\w+)\\s*=[^=]", Pattern.MULTILINE);
@@ -152,7 +155,7 @@ class LockScriptTest {
      * A write forgets who has read a key, so what leaves the lock's key held must read it after the last write to it.
      */
     @ParameterizedTest
-    @EnumSource(names = {"ACQUIRE", "TAKE", "EXTEND", "PROLONG", "ACQUIRE_FENCED", "PROLONG_FENCED"})
+    @EnumSource(names = {"ACQUIRE", "TAKE", "EXTEND", "PROLONG", "ACQUIRE_FENCED", "PROLONG_FENCED", "SHARED"})
     void lastCallOnTheLocksKeyIsARead(LockScript script) {
         List<String> calls = CALL.matcher(code(script)).results()
                 .filter(call -> "KEYS[1]".equals(call.group(2))).map(call -> call.group(1)).toList();
