@@ -28,6 +28,7 @@ final class Call {
     private long entered = NEVER;
     private long uncovered = NEVER;
     private int told;
+    private Role role = Role.MUTEX;
     private OptionalLong token = OptionalLong.empty();
 
     Call(String process, String key) {
@@ -40,6 +41,7 @@ final class Call {
         events.add(event);
         long now = event.nanos();
         switch (event.kind()) {
+            case BEGUN -> role = event.note().equals(Event.NOTHING) ? role : Role.valueOf(event.note());
             case GRANTED -> {
                 granted = now;
                 grantedUntil = event.number();
@@ -80,6 +82,10 @@ final class Call {
 
     long begun() {
         return events.get(0).nanos();
+    }
+
+    Role role() {
+        return role;
     }
 
     long expiry() {

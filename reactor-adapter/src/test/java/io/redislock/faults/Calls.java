@@ -23,7 +23,7 @@ final class Calls {
 
     /** Short, so that leases end and are renewed while something fails. */
     static final Duration LONGEST_EXPIRY = Duration.ofSeconds(2);
-    private static final Duration SHORTEST_EXPIRY = Duration.ofSeconds(1);
+    static final Duration SHORTEST_EXPIRY = Duration.ofSeconds(1);
     /** What the names of all locks begin with. */
     static final String KEYS = "lock:";
     /** Wanted by many callers all the time. */
@@ -32,7 +32,7 @@ final class Calls {
     private static final int SLOW_KEYS = 30;
     private static final int COLD_KEYS = 5_000;
     /** How often a holder looks whether its lease was renewed. */
-    private static final Duration LOOK = Duration.ofMillis(10);
+    static final Duration LOOK = Duration.ofMillis(10);
     /** How many callers of a process want a lock at the same moment, now and then. */
     private static final int CROWD = 20;
 
@@ -42,12 +42,11 @@ final class Calls {
     private final ReactiveRedisLocks locks;
     private final Recorder recorder;
     private final Ledger numbers;
-    private final boolean fenced;
+    private final Topology topology;
 
-    /** @param fenced whether there are fencing tokens */
-    Calls(ReactiveRedisLocks locks, boolean fenced, Recorder recorder, Ledger numbers) {
+    Calls(ReactiveRedisLocks locks, Topology topology, Recorder recorder, Ledger numbers) {
         this.locks = locks;
-        this.fenced = fenced;
+        this.topology = topology;
         this.recorder = recorder;
         this.numbers = numbers;
     }
@@ -66,7 +65,7 @@ final class Calls {
     /** Their work ends at once, on the thread on which it began: so the lock can be handed on among them. */
     private Mono<Void> crowd() {
         String key = hotKey(random());
-        LockOptions options = options(random());
+        LockOptions options = options(topology);
         return Flux.range(0, CROWD).flatMap(caller -> withoutWork(key, options), CROWD).then();
     }
 
@@ -74,7 +73,7 @@ final class Calls {
     Mono<Void> contended() {
         return Mono.defer(() -> {
             String key = KEYS + "contended";
-            LockOptions options = LockOptions.defaults().expiry(SHORTEST_EXPIRY).waitAtMost(Duration.ofSeconds(10));
+            LockOptions options = topology.options().expiry(SHORTEST_EXPIRY).waitAtMost(Duration.ofSeconds(10));
             Recorder.Entry entry = recorder.begin(key, options.expiry());
             Mono<Long> work = Mono.delay(Duration.ofMillis(20));
             // The delay keeps a loop from spinning while calls fail at once.
@@ -84,7 +83,7 @@ final class Calls {
 
     /** A call for a key that is most likely free, without a pause. Never fails. */
     Mono<Void> arrival() {
-        return Mono.defer(() -> withoutWork(KEYS + "open:" + random().nextInt(COLD_KEYS), options(random())));
+        return Mono.defer(() -> withoutWork(KEYS + "open:" + random().nextInt(COLD_KEYS), options(topology)));
     }
 
     private Mono<Void> withoutWork(String key, LockOptions options) {
@@ -103,26 +102,32 @@ final class Calls {
             default -> random.nextInt(HOT_KEYS);
         };
         String key = KEYS + index;
-        LockOptions options = fenced && index % 2 == 0 ? options(random).fenced() : options(random);
+        LockOptions options = topology.isFenced() && index % 2 == 0 ? options(topology).fenced() : options(topology);
         Recorder.Entry entry = recorder.begin(key, options.expiry());
         Function<RedisLock, Mono<Boolean>> work = lock -> work(lock, index, entry);
-        Mono<Boolean> call = Form.values()[random.nextInt(Form.values().length)].call(locks, key, options, entry, work);
-        if (random.nextInt(4) == 0) {
-            Duration patience = Duration.ofMillis(random.nextInt(random.nextBoolean() ? 20 : 1_000));
-            call = call.takeUntilOther(Mono.delay(patience).doOnNext(now -> entry.write(Kind.CANCELLED)));
-        }
-        return outcome(entry, call);
+        return outcome(entry, sometimesCancelled(Form.any(random).call(locks, key, options, entry, work),
+                () -> entry.write(Kind.CANCELLED)));
     }
 
-    private static Mono<Void> outcome(Recorder.Entry entry, Mono<?> call) {
+    static <T> Mono<T> sometimesCancelled(Mono<T> call, Runnable beforeCancel) {
+        Random random = random();
+        if (random.nextInt(4) > 0) {
+            return call;
+        }
+        Duration patience = Duration.ofMillis(random.nextInt(random.nextBoolean() ? 20 : 1_000));
+        return call.takeUntilOther(Mono.delay(patience).doOnNext(now -> beforeCancel.run()));
+    }
+
+    static Mono<Void> outcome(Recorder.Entry entry, Mono<?> call) {
         return call.onErrorResume(failure -> {
             failed(entry, failure);
             return Mono.empty();
         }).then();
     }
 
-    private static LockOptions options(Random random) {
-        LockOptions options = LockOptions.defaults()
+    static LockOptions options(Topology topology) {
+        Random random = random();
+        LockOptions options = topology.options()
                 .expiry(random.nextBoolean() ? LONGEST_EXPIRY : SHORTEST_EXPIRY)
                 .waitAtMost(Duration.ofMillis(random.nextInt(4) == 0 ? 0 : random.nextInt(10_000)));
         if (random.nextInt(4) == 0) {
@@ -134,7 +139,7 @@ final class Calls {
         return options;
     }
 
-    private static void failed(Recorder.Entry entry, Throwable failure) {
+    static void failed(Recorder.Entry entry, Throwable failure) {
         if (failure instanceof LockNotAcquiredException) {
             entry.write(Kind.BUSY);
         } else if (failure instanceof LockUnavailableException) {
@@ -169,7 +174,7 @@ final class Calls {
         return random.nextInt(slow ? 500 : random.nextInt(10) == 0 ? 100 : 5);
     }
 
-    private static Mono<Void> spend(Duration time, RedisLock lock, Recorder.Entry entry) {
+    static Mono<Void> spend(Duration time, RedisLock lock, Recorder.Entry entry) {
         long end = System.nanoTime() + time.toNanos();
         Mono<Boolean> extension = random().nextInt(20) > 0 ? Mono.empty()
                 : lock.extend(SHORTEST_EXPIRY).onErrorReturn(LockUnavailableException.class, false);
@@ -179,11 +184,11 @@ final class Calls {
     }
 
     /** On another thread, which is not interrupted by a cancel: that would close the file. */
-    private static <T> Mono<T> blocking(Supplier<T> access) {
+    static <T> Mono<T> blocking(Supplier<T> access) {
         return Mono.fromFuture(() -> CompletableFuture.supplyAsync(access, FILE_ACCESS::schedule));
     }
 
-    private static Random random() {
+    static Random random() {
         return ThreadLocalRandom.current();
     }
 }

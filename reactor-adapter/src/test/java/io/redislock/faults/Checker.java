@@ -28,6 +28,11 @@ final class Checker {
 
     /** A promise that was broken, and the events that show it. */
     record Violation(String what, List<Event> events) {
+
+        static Violation of(String what, Call... calls) {
+            return new Violation(what, Stream.of(calls).flatMap(call -> call.events.stream())
+                    .sorted(Comparator.comparingLong(Event::nanos)).toList());
+        }
     }
 
     private final History history;
@@ -35,7 +40,7 @@ final class Checker {
 
     final List<Violation> violations = new ArrayList<>();
     /** Two holders at a time, because of a fault that is documented to lose locks. */
-    int lostExclusions;
+    final int lostExclusions;
     /** Numbers that were written over, because a holder stood still between its last look at the lock and the write. */
     int lostUpdates;
     /** How often a caller had the lease of the one before, in the same process. */
@@ -58,16 +63,23 @@ final class Checker {
             notCalm.add(fault.from(), fault.to() == Long.MAX_VALUE ? fault.to() : fault.to() + recovery.toNanos());
         }
         calm = notCalm.outside(history.begun(), history.over());
+        Exclusion exclusion = new Exclusion(history);
+        violations.addAll(exclusion.violations);
+        lostExclusions = exclusion.lostExclusions;
+        lostUpdates = exclusion.lostUpdates;
         history.callsByKey.forEach((key, calls) -> {
-            oneHolder(calls);
             countHandedOn(calls);
             tokensGrow(calls);
             calls.forEach(this::oneOutcome);
             calls.forEach(this::lossIsTold);
             noUpdateIsLost(calls);
-            freeLockIsHadSoon(calls);
+            if (calls.get(0).role() != Role.ACCOUNT) {
+                freeLockIsHadSoon(calls);
+            }
             keyIsGone(key, calls);
         });
+        // A transfer may wait for its other key. But if no transfer at all has both of its keys, that is a deadlock.
+        freeLockIsHadSoon(history.calls(Role.ACCOUNT));
         history.probes.values().forEach(probes -> violations.addAll(Outages.in(probes)));
         Starvation starvation = new Starvation(history, notCalm);
         violations.addAll(starvation.violations);
@@ -80,36 +92,13 @@ final class Checker {
     }
 
     private void violated(String what, Call... calls) {
-        violations.add(new Violation(what, Stream.of(calls).flatMap(call -> call.events.stream())
-                .sorted(Comparator.comparingLong(Event::nanos)).toList()));
-    }
-
-    private record Holding(Call call, Span span) {
-    }
-
-    private void oneHolder(List<Call> calls) {
-        Holding last = null;
-        for (Holding next : calls.stream().flatMap(call -> call.held().stream().map(span -> new Holding(call, span)))
-                .sorted(Comparator.comparingLong(holding -> holding.span().from())).toList()) {
-            if (last != null && last.call() != next.call() && next.span().from() < last.span().to()) {
-                if (mayHaveBeenLost(last.call(), next.span().from())) {
-                    lostExclusions++;
-                } else {
-                    String what = last.call().isSafeWork() ? "Overlapping work under " : "Two holders of ";
-                    violated(what + next.call().key + " for " + millis(Math.min(last.span().to(),
-                            next.span().to()) - next.span().from()), last.call(), next.call());
-                }
-            }
-            if (last == null || next.span().to() > last.span().to()) {
-                last = next;
-            }
-        }
+        violations.add(Violation.of(what, calls));
     }
 
     /** A lease of its own would end later than the one before. */
     private void countHandedOn(List<Call> calls) {
         Call last = null;
-        for (Call next : calls.stream().filter(Call::wasHeld)
+        for (Call next : calls.stream().filter(call -> call.wasHeld() && call.role() == Role.MUTEX)
                 .sorted(Comparator.comparingLong(Call::granted)).toList()) {
             if (last != null && last.process.equals(next.process)
                     && Math.abs(next.grantedUntil() - last.grantedUntil()) < MOMENT) {
@@ -117,16 +106,6 @@ final class Checker {
             }
             last = next;
         }
-    }
-
-    /**
-     * Whether a fault that loses locks came between the command that took the lock and this moment. One expiry later it
-     * explains nothing any more: no lease can have been renewed since.
-     */
-    private boolean mayHaveBeenLost(Call holder, long now) {
-        long sent = Math.max(holder.begun(), holder.granted() - holder.expiry());
-        return history.faults.stream().anyMatch(fault -> fault.losesLocks()
-                && fault.from() < now && fault.to() > sent && now - fault.to() < holder.expiry());
     }
 
     private void tokensGrow(List<Call> calls) {
@@ -144,7 +123,7 @@ final class Checker {
     /** Whether the lock was lost while the later of two replies was on its way, so that the other came first. */
     private boolean mayHaveCrossed(Call first, Call second) {
         return second.granted() - first.granted() < second.expiry()
-                && mayHaveBeenLost(second, first.granted());
+                && history.mayHaveBeenLost(second, first.granted());
     }
 
     private void oneOutcome(Call call) {

@@ -67,6 +67,76 @@ class CheckerTest {
     }
 
     @Test
+    void slowReplyMayBringTheLeaseThatWasLost() {
+        a("0 begun 1 k 2000 -", "300 granted 1 k 1990 -", "310 lost 1 k 0 TAKEN_OVER");
+        b("200 begun 1 k 2000 -", "201 granted 1 k 2190 -", "400 released 1 k 0 -");
+        faults("100 fault 1 - 1 FLUSHALL", "101 over 1 - 0 FLUSHALL");
+
+        assertThat(violations()).isEmpty();
+    }
+
+    @Test
+    void documentedLossExcusesOnlyThePermitsThatItMayHaveLost() {
+        holds(1, Role.PERMIT, 0, 900);
+        faults("100 fault 1 - 1 FLUSHALL", "101 over 1 - 0 FLUSHALL");
+        holds(2, Role.PERMIT, 200, 900);
+        holds(3, Role.PERMIT, 300, 900);
+        assertThat(violations()).isEmpty();
+        assertThat(checker().lostExclusions).isOne();
+
+        holds(4, Role.PERMIT, 400, 450);
+        assertThat(violations()).containsExactly("More than 2 permits of k for 50 ms");
+    }
+
+    @Test
+    void readersShareWithEachOtherButNotWithAWriter() {
+        holds(1, Role.READER, 0, 100);
+        holds(2, Role.READER, 10, 50);
+        assertThat(violations()).isEmpty();
+
+        holds(3, Role.WRITER, 90, 200);
+        holds(4, Role.READER, 180, 300);
+        assertThat(violations()).containsExactly(
+                "A reader beside a writer of k for 10 ms", "A reader beside a writer of k for 20 ms");
+    }
+
+    @Test
+    void sumChangesOnlyAfterADocumentedLoss() {
+        holds(1, Role.ACCOUNT, 5000, 5100);
+        a("5050 transferred 1 k -7 -");
+        faults("0 fault 1 - 1 FLUSHALL", "1 over 1 - 0 FLUSHALL");
+        assertThat(violations()).containsExactly("The sum of the balances changed by -7");
+
+        faults("4900 fault 2 - 1 FLUSHALL", "4901 over 2 - 0 FLUSHALL");
+        assertThat(violations()).isEmpty();
+    }
+
+    @Test
+    void transferWaitsOnlyWhileAnotherOneWorks() {
+        b("0 begun 1 other 2000 ACCOUNT", "1500 busy 1 other 0 -");
+        assertThat(violations()).containsExactly("A call waited 1500 ms for other, which was free");
+
+        holds(1, Role.ACCOUNT, 0, 1400);
+        assertThat(violations()).isEmpty();
+    }
+
+    @Test
+    void kindThatWasNeverGrantedIsMissing() {
+        holds(1, Role.READER, 0, 10);
+        b("0 begun 1 k 2000 WRITER", "5 busy 1 k 0 -");
+        Coverage coverage = new Coverage(Topology.REDLOCK);
+
+        coverage.add(new History(events));
+
+        assertThat(coverage.missing()).contains("writer grants").doesNotContain("reader grants", "permit grants");
+    }
+
+    private void holds(int call, Role role, int from, int to) {
+        a(from + " begun " + call + " k 2000 " + role.name(), from + " granted " + call + " k " + (from + 2000) + " -",
+                to + " released " + call + " k 0 -");
+    }
+
+    @Test
     void onlySafeWorkKeepsItsLockAfterACancel() {
         a("0 begun 1 k 2000 -", "10 granted 1 k 1990 -", "20 cancelled 1 k 0 -");
         b("0 begun 1 k 2000 -", "30 granted 1 k 2000 -", "90 released 1 k 0 -");

@@ -47,11 +47,13 @@ final class Client {
         Topology topology = Topology.valueOf(args[0]);
         try (Recorder recorder = new Recorder(Path.of(args[1]), args[2]);
                 Redis redis = new Redis(topology, List.of(args).subList(5, args.length));
-                Probes probes = new Probes(Probes.acquisitionOf(redis.locks()), key -> script(redis, key), recorder)) {
-            Calls calls = new Calls(redis.locks(), topology.isFenced(), recorder, new Ledger(Path.of(args[3])));
+                Probes probes = new Probes(Probes.acquisitionOf(redis.locks(), topology),
+                        key -> script(redis, key), recorder)) {
+            Calls calls = new Calls(redis.locks(), topology, recorder, new Ledger(Path.of(args[3])));
+            Kinds kinds = new Kinds(redis.locks(), topology, recorder, new Bank(Path.of(args[3] + ".bank")));
             pulse(timers(), () -> recorder.write(Kind.ALIVE, System.nanoTime()));
             pulse(redis.control.answer().then(timers()), () -> recorder.write(Kind.ANSWERED, System.nanoTime()));
-            IntStream.range(0, topology == Topology.CLUSTER ? Calls.HOT_KEYS : 1)
+            IntStream.range(0, topology.isCluster() ? Calls.HOT_KEYS : 1)
                     .forEach(index -> probes.watch(Calls.KEYS + index));
             calls.arrival().block(); // loads the classes while the start still counts as a fault
             System.out.println("ready");
@@ -60,6 +62,7 @@ final class Client {
             var callers = Flux.range(0, CALLERS)
                     .flatMap(caller -> calls.one().repeat(() -> !stopping), CALLERS)
                     .mergeWith(calls.contended().repeat(() -> !stopping))
+                    .mergeWith(kinds.callers().flatMap(caller -> caller.repeat(() -> !stopping)))
                     .mergeWith(openLoop.delaySubscription(warmUp(calls))).then().toFuture();
             obey(calls, redis.distance);
             stopping = true;

@@ -19,7 +19,7 @@ record Event(String process, long nanos, Kind kind, long call, String key, long 
     static final String NOTHING = "-";
 
     enum Kind {
-        /** A caller asks for a lock. The number is the expiry in nanoseconds. */
+        /** A caller asks for a lock. The number is the expiry in nanoseconds, the note its {@link Role}. */
         BEGUN,
         /** It has the lock, and may rely on it until the number, a {@code nanoTime}. The note is its fencing token. */
         GRANTED,
@@ -40,6 +40,10 @@ record Event(String process, long nanos, Kind kind, long call, String key, long 
         LOST,
         /** The holder has written this number to where the lock guards one. */
         WROTE,
+        /** The holder has written two balances, and thereby changed the sum of all by the number. */
+        TRANSFERRED,
+        /** A nested call has joined the holder's lease. */
+        JOINED,
 
         /** The process runs, with all threads that signal losses. Comes ten times a second. */
         ALIVE,

@@ -25,11 +25,12 @@ public final class FaultRun {
 
     /** Takes the number of minutes, the topology, the page to write, and the first seed, if it is to be a given one. */
     public static void main(String... args) throws IOException {
-        Topology topology = Topology.valueOf(args[1].toUpperCase(Locale.ROOT));
+        Topology topology = Topology.valueOf(args[1].toUpperCase(Locale.ROOT).replace('-', '_'));
         Path page = Path.of(args[2]);
         long seed = args.length > 3 ? Long.parseLong(args[3]) : new Random().nextInt(1_000_000);
         Map<String, Integer> faults = new TreeMap<>();
         Figures all = Figures.NONE;
+        Coverage coverage = new Coverage(topology);
         boolean passed = true;
         for (int left = Integer.parseInt(args[0]); left > 0 && passed; left--, seed++) {
             Path folder = Files.createTempDirectory("redislock-faults-");
@@ -40,6 +41,7 @@ public final class FaultRun {
                 System.out.println(report);
                 Files.writeString(page, Timeline.page(report));
                 all = all.plus(report.figures());
+                coverage.add(history);
                 passed = report.checker().violations.isEmpty();
             }
             if (passed) {
@@ -49,6 +51,11 @@ public final class FaultRun {
             }
         }
         System.out.println("In all, " + all);
+        System.out.println("Kinds: " + coverage);
+        for (String missing : coverage.missing()) {
+            System.out.println("There were no " + missing + ", so that was not tested.");
+            passed = false;
+        }
         if (all.handedOn() == 0 && topology != Topology.REDLOCK) { // which never does
             System.out.println("No lock was handed on within a process, so that was not tested.");
             passed = false;

@@ -8,9 +8,9 @@ import java.util.stream.Collectors;
 /** What can be counted in a round, or in several. Times are in nanoseconds. */
 record Figures(long calls, long granted, long handedOn, long busy, long unavailable, long lost, long faults,
         long violations, long lostExclusions, long lostUpdates, long longestWait, long calm,
-        long workedAfterCancel, long controlScripts, int mostTurns) {
+        long workedAfterCancel, long controlScripts, long replicaMissing, int mostTurns) {
 
-    static final Figures NONE = new Figures(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0);
+    static final Figures NONE = new Figures(0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0);
 
     static Figures of(History history, Checker checker) {
         Map<Kind, Long> events = history.events.stream()
@@ -21,6 +21,7 @@ record Figures(long calls, long granted, long handedOn, long busy, long unavaila
                 checker.longestWait, checker.calm,
                 history.callsByKey.values().stream().flatMap(List::stream).filter(Call::workedAfterCancel).count(),
                 history.events.stream().filter(event -> event.kind() == Kind.CONTROL && event.succeeded()).count(),
+                history.events.stream().filter(event -> event.note().endsWith(Control.REPLICA_MISSING)).count(),
                 checker.mostTurns);
     }
 
@@ -34,7 +35,7 @@ record Figures(long calls, long granted, long handedOn, long busy, long unavaila
                 violations + other.violations, lostExclusions + other.lostExclusions, lostUpdates + other.lostUpdates,
                 Math.max(longestWait, other.longestWait), calm + other.calm,
                 workedAfterCancel + other.workedAfterCancel, controlScripts + other.controlScripts,
-                Math.max(mostTurns, other.mostTurns));
+                replicaMissing + other.replicaMissing, Math.max(mostTurns, other.mostTurns));
     }
 
     @Override
@@ -45,6 +46,7 @@ record Figures(long calls, long granted, long handedOn, long busy, long unavaila
                         + "longest wait for a turn: %d turns of another process; "
                         + "%d calls worked on after a cancel; the control ran %d scripts",
                 calls, granted, handedOn, busy, unavailable, lost, faults, violations, lostExclusions, lostUpdates,
-                Checker.millis(longestWait), calm / 1_000_000_000, mostTurns, workedAfterCancel, controlScripts);
+                Checker.millis(longestWait), calm / 1_000_000_000, mostTurns, workedAfterCancel, controlScripts)
+                + (replicaMissing == 0 ? "" : ", and found a replica missing " + replicaMissing + " times");
     }
 }

@@ -4,6 +4,7 @@ import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import java.time.Duration;
+import java.util.Random;
 import java.util.function.Function;
 import reactor.core.publisher.Mono;
 
@@ -13,6 +14,10 @@ enum Form {
 
     /** How long blocking work takes to notice that its lock is gone. */
     private static final Duration REACTION = Duration.ofMillis(50);
+
+    static Form any(Random random) {
+        return values()[random.nextInt(values().length)];
+    }
 
     <T> Mono<T> call(ReactiveRedisLocks locks, String key, LockOptions options, Recorder.Entry entry,
             Function<RedisLock, Mono<T>> work) {
@@ -40,7 +45,7 @@ enum Form {
     }
 
     /** Not {@code doFinally}, which runs after the release. */
-    private static <T> Mono<T> endingWith(Mono<T> work, Runnable end) {
+    static <T> Mono<T> endingWith(Mono<T> work, Runnable end) {
         return work.doOnTerminate(end).doOnCancel(end);
     }
 }

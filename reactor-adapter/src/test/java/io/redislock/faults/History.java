@@ -103,6 +103,24 @@ final class History {
         return events.isEmpty() ? 0 : events.get(events.size() - 1).nanos();
     }
 
+    List<Call> calls(Role role) {
+        return callsByKey.values().stream().flatMap(List::stream).filter(call -> call.role() == role).toList();
+    }
+
+    /**
+     * Whether a fault that loses locks came between the command that took the lock and this moment. One expiry later it
+     * explains nothing any more: no lease can have been renewed since.
+     */
+    boolean mayHaveBeenLost(Call holder, long now) {
+        long sent = Math.max(holder.begun(), holder.granted() - holder.expiry());
+        return losesLocks(Math.max(sent, now - holder.expiry()), now);
+    }
+
+    /** Whether a fault that loses locks overlaps this time. */
+    boolean losesLocks(long from, long to) {
+        return faults.stream().anyMatch(fault -> fault.losesLocks() && fault.from() < to && fault.to() > from);
+    }
+
     /** When this process stood still. */
     Spans still(String process) {
         return still.getOrDefault(process, new Spans());

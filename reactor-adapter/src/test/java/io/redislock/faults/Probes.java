@@ -19,7 +19,6 @@ final class Probes implements AutoCloseable {
     /** Twice the longest round trip. A slower answer means that something stood still. */
     private static final Duration CONTROL_TIMEOUT = Distance.LONGEST.multipliedBy(2);
     private static final Duration PROBE_PERIOD = Duration.ofMillis(400);
-    private static final LockOptions OPTIONS = LockOptions.defaults().noWait().commandTimeout(Duration.ofSeconds(10));
 
     private final Disposable.Composite running = Disposables.composite();
     private final Function<String, Mono<?>> acquisition;
@@ -33,8 +32,9 @@ final class Probes implements AutoCloseable {
         this.recorder = recorder;
     }
 
-    static Function<String, Mono<?>> acquisitionOf(ReactiveRedisLocks locks) {
-        return key -> locks.acquireOrFail(key, OPTIONS).doOnNext(lock -> lock.release().subscribe());
+    static Function<String, Mono<?>> acquisitionOf(ReactiveRedisLocks locks, Topology topology) {
+        LockOptions options = topology.options().noWait().commandTimeout(Duration.ofSeconds(10));
+        return key -> locks.acquireOrFail(key, options).doOnNext(lock -> lock.release().subscribe());
     }
 
     /** Watches the slot of this key. No probe waits for another, except for the first, which loads the classes. */

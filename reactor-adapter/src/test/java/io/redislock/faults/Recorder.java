@@ -31,8 +31,12 @@ final class Recorder implements AutoCloseable {
 
     /** A caller is about to ask for the lock. */
     Entry begin(String key, Duration expiry) {
+        return begin(key, expiry, Role.MUTEX);
+    }
+
+    Entry begin(String key, Duration expiry, Role role) {
         Entry entry = new Entry(calls.incrementAndGet(), key);
-        entry.write(Kind.BEGUN, expiry.toNanos(), Event.NOTHING);
+        entry.write(Kind.BEGUN, expiry.toNanos(), role.name());
         return entry;
     }
 

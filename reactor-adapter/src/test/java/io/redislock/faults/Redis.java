@@ -32,8 +32,8 @@ final class Redis implements AutoCloseable {
         List<RedisURI> uris = addresses.stream().map(RedisURI::create).toList();
         control = new Control(topology, uris, resources);
         ReactiveRedisLocks.Builder builder = switch (topology) {
-            case SINGLE, SENTINEL -> ReactiveRedisLocks.builder(client(uris.get(0)));
-            case CLUSTER -> ReactiveRedisLocks.builder(cluster(uris));
+            case SINGLE, SENTINEL, SENTINEL_REPLICAS -> ReactiveRedisLocks.builder(client(uris.get(0)));
+            case CLUSTER, CLUSTER_REPLICAS -> ReactiveRedisLocks.builder(cluster(uris));
             case REDLOCK -> ReactiveRedisLocks.builder(uris.stream().map(this::client).toList());
         };
         locks = builder.maxPending(MAX_PENDING).build();

@@ -7,7 +7,7 @@ import java.util.stream.Collectors;
 record Report(Topology topology, long seed, History history, Checker checker) {
 
     String title() {
-        return topology.name().toLowerCase(Locale.ROOT) + ", seed " + seed;
+        return topology.name().toLowerCase(Locale.ROOT).replace('_', '-') + ", seed " + seed;
     }
 
     Figures figures() {

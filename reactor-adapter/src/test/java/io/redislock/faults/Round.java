@@ -29,7 +29,6 @@ final class Round implements AutoCloseable {
     private static final Duration CALM = RECOVERY.plusSeconds(3);
 
     private static final Duration LOOK = Duration.ofMillis(500);
-    private static final Scenario OTHER_OWNERS = new Scenario("other servers have the locks", true, random -> { });
 
     private static final CompletableFuture<Void> NONE = CompletableFuture.completedFuture(null);
 
@@ -156,6 +155,7 @@ final class Round implements AutoCloseable {
 
     /** Records which keys there are, and when locks may have been lost because other servers have them. */
     private void watch(AtomicBoolean over) {
+        Scenario otherOwners = new Scenario("other servers have the locks", !topology.waitsForReplicas(), none -> { });
         String owners = servers.owners();
         long settled = System.nanoTime();
         boolean changing = false;
@@ -165,7 +165,7 @@ final class Round implements AutoCloseable {
             String now = servers.owners();
             boolean changed = now.isEmpty() || !now.equals(owners);
             if (changed != changing) {
-                record(changed ? Kind.FAULT : Kind.OVER, changed ? settled : before, 0, OTHER_OWNERS);
+                record(changed ? Kind.FAULT : Kind.OVER, changed ? settled : before, 0, otherOwners);
                 changing = changed;
             }
             owners = now;

@@ -1,13 +1,5 @@
 package io.redislock.faults;
 
-import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
-import java.util.Random;
-import java.util.function.BiConsumer;
-import java.util.function.Consumer;
-import java.util.function.Function;
-
 import io.lettuce.core.KillArgs;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
@@ -15,6 +7,13 @@ import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.api.sync.RedisCommands;
 import io.redislock.testsupport.FaultProxy;
 import io.redislock.testsupport.RedisServer;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Random;
+import java.util.function.BiConsumer;
+import java.util.function.Consumer;
+import java.util.function.Function;
 
 /** The servers of a run, and what can happen to them. */
 interface Servers extends AutoCloseable {
@@ -77,6 +76,32 @@ interface Servers extends AutoCloseable {
                     order(server, redis -> redis.configSet("maxmemory", "1"));
                     pause(random, 1_500);
                     order(server, redis -> redis.configSet("maxmemory", "0"));
+                }));
+    }
+
+    /** What matters to locks that wait for replicas. After each, {@code settle} waits until all replicas follow. */
+    static <S extends RedisServer> List<Scenario> faultsOfReplication(Function<Random, S> primaries,
+            Function<S, S> replicaOf, Consumer<S> settle) {
+        return List.of(
+                new Scenario("replica stands still", false, random -> {
+                    S replica = replicaOf.apply(primaries.apply(random));
+                    replica.pause();
+                    pause(random, 5_000);
+                    replica.resume();
+                }),
+                new Scenario("replica dies", false, random -> {
+                    S primary = primaries.apply(random);
+                    S replica = replicaOf.apply(primary);
+                    replica.kill();
+                    pause(random, 3_000);
+                    replica.restart();
+                    settle.accept(primary);
+                }),
+                new Scenario("primary restarts without its data", true, random -> {
+                    S primary = primaries.apply(random);
+                    order(primary, RedisCommands::flushall);
+                    primary.restart();
+                    settle.accept(primary);
                 }));
     }
 

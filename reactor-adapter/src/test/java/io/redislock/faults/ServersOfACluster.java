@@ -1,5 +1,6 @@
 package io.redislock.faults;
 
+import io.lettuce.core.KillArgs;
 import io.lettuce.core.cluster.SlotHash;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.RedisCluster;
@@ -13,11 +14,18 @@ import java.util.stream.Collectors;
 /** Three masters with a replica each. */
 final class ServersOfACluster implements Servers {
 
+    static final int REPLICAS = 1;
+
     private static final int MASTERS = 3;
     /** How many slots on either side of a key's slot move with it. Too few for a master to run out of slots. */
     private static final int NEIGHBOURS = 128;
 
-    private final RedisCluster cluster = RedisCluster.start(MASTERS, 1, KEEPS_DATA);
+    private final RedisCluster cluster = RedisCluster.start(MASTERS, REPLICAS, KEEPS_DATA);
+    private final boolean locksWaitForReplicas;
+
+    ServersOfACluster(boolean locksWaitForReplicas) {
+        this.locksWaitForReplicas = locksWaitForReplicas;
+    }
 
     @Override
     public List<String> uris(int client) {
@@ -39,11 +47,16 @@ final class ServersOfACluster implements Servers {
                 cluster.migrateAtomically(slotsAround(key), otherMaster(key, random));
             }));
         }
+        if (locksWaitForReplicas) {
+            all.addAll(Servers.faultsOfReplication(
+                    random -> cluster.masterOf(Calls.hotKey(random)), cluster::replicaOf, cluster::replicaOf));
+            all.add(new Scenario("lagging replica takes over", false, this::promoteLaggingReplica));
+        }
         return all;
     }
 
     private Scenario failover(String name, Consumer<EmbeddedRedis> fault, Consumer<EmbeddedRedis> end) {
-        return new Scenario(name, true, random -> {
+        return new Scenario(name, !locksWaitForReplicas, random -> {
             String key = Calls.hotKey(random);
             EmbeddedRedis old = cluster.masterOf(key);
             fault.accept(old);
@@ -51,6 +64,23 @@ final class ServersOfACluster implements Servers {
             end.accept(old);
             cluster.replicaOf(promoted);
         });
+    }
+
+    /** Loses writes, and unlike the other failovers it can be over before the leases of the old master are. */
+    private void promoteLaggingReplica(Random random) {
+        EmbeddedRedis master = cluster.masterOf(Calls.hotKey(random));
+        EmbeddedRedis replica = cluster.replicaOf(master);
+        Servers.order(replica, redis -> {
+            redis.configSet("masterauth", "wrong"); // so that it cannot reconnect
+            redis.clientKill(KillArgs.Builder.typeMaster());
+            Servers.pause(random, 1_000);
+            master.pause(); // or its holders would be told at once
+            redis.clusterFailover(false, true);
+            redis.configSet("masterauth", "");
+        });
+        Servers.pause(random, 1_500);
+        master.resume();
+        cluster.replicaOf(replica);
     }
 
     private void moveSlot(Random random) {
@@ -65,7 +95,7 @@ final class ServersOfACluster implements Servers {
     private synchronized void addAndRemoveShard(Random random) {
         String key = Calls.hotKey(random);
         SlotRange slots = slotsAround(key);
-        EmbeddedRedis added = cluster.addShard(0);
+        EmbeddedRedis added = cluster.addShard(locksWaitForReplicas ? REPLICAS : 0);
         cluster.moveSlots(slots, added);
         Servers.pause(random, 5_000);
         cluster.removeShard(added, otherMaster(key, random));

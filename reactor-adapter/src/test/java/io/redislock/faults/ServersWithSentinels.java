@@ -13,8 +13,15 @@ import java.util.stream.Collectors;
 /** A primary and two replicas, one of which Sentinels promote when the primary fails. */
 final class ServersWithSentinels implements Servers {
 
-    private final ReplicatedRedis redis = ReplicatedRedis.start(2, KEEPS_DATA);
+    static final int REPLICAS = 2;
+
+    private final ReplicatedRedis redis = ReplicatedRedis.start(REPLICAS, KEEPS_DATA);
     private final Sentinels sentinels = Sentinels.watch(redis);
+    private final boolean locksWaitForReplicas;
+
+    ServersWithSentinels(boolean locksWaitForReplicas) {
+        this.locksWaitForReplicas = locksWaitForReplicas;
+    }
 
     @Override
     public List<String> uris(int client) {
@@ -28,18 +35,25 @@ final class ServersWithSentinels implements Servers {
         all.add(failover("primary dies", RedisNode::kill, RedisNode::restart));
         all.add(failover("primary is cut off", RedisNode::cutOff, RedisNode::reconnect));
         all.add(failover("SENTINEL FAILOVER", primary -> sentinels.failover(), old -> { }));
-        all.add(new Scenario("first Sentinel misses a failover", true, random -> {
+        all.add(new Scenario("first Sentinel misses a failover", !locksWaitForReplicas, random -> {
             try (StaleSentinel stale = new StaleSentinel(redis, sentinels)) {
                 stale.missFailover();
                 awaitOnePrimary();
                 Servers.pause(Duration.ofSeconds(5)); // long enough to show an outage
             }
         }));
+        if (locksWaitForReplicas) {
+            all.addAll(Servers.faultsOfReplication(random -> redis.primary(), this::other, any -> awaitOnePrimary()));
+        }
         return all;
     }
 
+    private RedisNode other(RedisNode primary) {
+        return redis.nodes().stream().filter(node -> node != primary).findFirst().orElseThrow();
+    }
+
     private Scenario failover(String name, Consumer<RedisNode> fault, Consumer<RedisNode> end) {
-        return new Scenario(name, true, random -> {
+        return new Scenario(name, !locksWaitForReplicas, random -> {
             RedisNode old = redis.primary();
             fault.accept(old);
             sentinels.primaryOtherThan(old);

@@ -31,7 +31,8 @@ final class Starvation {
     Starvation(History history, Spans notCalm) {
         this.history = history;
         this.calm = notCalm.gaps(history.begun(), history.over());
-        history.callsByKey.values().forEach(this::check);
+        // A transfer that waits for one key is rightly overtaken at the other.
+        history.callsByKey.values().stream().filter(calls -> calls.get(0).role() != Role.ACCOUNT).forEach(this::check);
     }
 
     private void check(List<Call> calls) {

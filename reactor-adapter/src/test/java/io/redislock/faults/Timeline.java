@@ -18,7 +18,7 @@ import java.util.stream.Stream;
 final class Timeline {
 
     private static final int WIDTH = 1240;
-    private static final int LEFT = 90;
+    private static final int LEFT = 150;
     private static final int RIGHT = 30;
     private static final int KEYS = 6;
     private static final int LANE = 7;

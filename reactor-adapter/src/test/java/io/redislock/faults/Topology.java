@@ -1,29 +1,46 @@
 package io.redislock.faults;
 
-import java.util.function.Supplier;
+import io.redislock.LockOptions;
 
-/** Where Redis runs. */
+/** Where Redis runs, and whether locks wait for its replicas. */
 enum Topology {
 
-    SINGLE(true, SingleServer::new),
-    SENTINEL(true, ServersWithSentinels::new),
-    CLUSTER(true, ServersOfACluster::new),
-    REDLOCK(false, IndependentServers::new);
-
-    private final boolean fenced;
-    private final Supplier<Servers> servers;
-
-    Topology(boolean fenced, Supplier<Servers> servers) {
-        this.fenced = fenced;
-        this.servers = servers;
-    }
+    SINGLE, SENTINEL, CLUSTER, REDLOCK,
+    /** Every lock waits for all replicas, so a failover excuses nothing. */
+    SENTINEL_REPLICAS, CLUSTER_REPLICAS;
 
     /** Whether there are fencing tokens. */
     boolean isFenced() {
-        return fenced;
+        return this != REDLOCK;
+    }
+
+    boolean has(Role role) {
+        return this != REDLOCK || role != Role.PERMIT;
+    }
+
+    boolean isCluster() {
+        return this == CLUSTER || this == CLUSTER_REPLICAS;
+    }
+
+    boolean waitsForReplicas() {
+        return options().replicas() > 0;
+    }
+
+    /** What the options of every call start from. */
+    LockOptions options() {
+        return LockOptions.defaults().replicas(switch (this) {
+            case SENTINEL_REPLICAS -> ServersWithSentinels.REPLICAS;
+            case CLUSTER_REPLICAS -> ServersOfACluster.REPLICAS;
+            default -> 0;
+        });
     }
 
     Servers start() {
-        return servers.get();
+        return switch (this) {
+            case SINGLE -> new SingleServer();
+            case SENTINEL, SENTINEL_REPLICAS -> new ServersWithSentinels(waitsForReplicas());
+            case CLUSTER, CLUSTER_REPLICAS -> new ServersOfACluster(waitsForReplicas());
+            case REDLOCK -> new IndependentServers();
+        };
     }
 }

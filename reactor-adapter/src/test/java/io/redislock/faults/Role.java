@@ -1,0 +1,28 @@
+package io.redislock.faults;
+
+import java.util.Locale;
+
+/** In which role a call wants its key. */
+enum Role {
+    MUTEX, PERMIT, READER, WRITER,
+    /** One of the two keys of a transfer. */
+    ACCOUNT,
+    /** One term of a leader. */
+    LEADER;
+
+    static final int PERMITS = 2;
+
+    /** The most holders at a time, among those that {@link #competesWith compete}. */
+    int limit() {
+        return this == PERMIT ? PERMITS : 1;
+    }
+
+    boolean competesWith(Role other) {
+        return this != READER || other != READER;
+    }
+
+    @Override
+    public String toString() {
+        return name().toLowerCase(Locale.ROOT);
+    }
+}
