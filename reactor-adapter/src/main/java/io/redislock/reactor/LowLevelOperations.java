@@ -16,7 +16,10 @@ import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.waiting.SingleCall;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
 import java.util.Optional;
+import java.util.function.Supplier;
 import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
@@ -36,6 +39,7 @@ final class LowLevelOperations {
     }
 
     Mono<Boolean> take(LockKey key, String value, Duration expiry) {
+        requireReplicasSupported();
         return new MonoDiscardOnCancel<>(() -> new Taking(key, value, expiry), environment.scheduler());
     }
 
@@ -74,7 +78,24 @@ final class LowLevelOperations {
 
         private Mono<Answer<TakeReply>> sent(ContextView context) {
             return environment.closing().refusesLock(WorkScope.encloses(context)) ? Mono.error(Unavailable.closed(key))
-                    : ifOpen(key, Mono.defer(() -> call.run(table, key, false)));
+                    : ifOpen(key, Mono.defer(() -> call.run(table, key, false, this::replicated)));
+        }
+
+        /** Waits no longer than the key lasts: after that, the release could hit another caller with this value. */
+        private Mono<Answer<TakeReply>> replicated(Mono<Answer<TakeReply>> command) {
+            if (defaults.replicas() == 0) {
+                return command;
+            }
+            Validity validity = Validity.ofCommandSentNow(environment.clock(), expiry);
+            Supplier<Duration> left =
+                    environment.countdown(Collections.min(List.of(timeout, validity.remaining(environment.clock()))));
+            return command.flatMap(answer -> answer.reply() != TakeReply.TAKEN ? Mono.just(answer)
+                    : Mono.deferContextual(context -> environment.store()
+                            .replicated(key, answer, defaults.replicas(), left.get())
+                            .doFirst(environment.closing()::begin)
+                            .doOnError(failure -> releaseTaken(key, value, expiry, context))
+                            .doFinally(signal -> environment.closing().end())
+                            .thenReturn(answer)));
         }
 
         @Override
@@ -142,17 +163,27 @@ final class LowLevelOperations {
     }
 
     Mono<Boolean> extend(LockKey key, String value, Duration expiry) {
+        requireReplicasSupported();
         return environment.scheduled(ifOpen(key, Mono.defer(() -> {
             Validity ifDone = Validity.ofCommandSentNow(environment.clock(), expiry);
-            return environment.store().extend(key, value, expiry, timeout)
-                    .map(answer -> answer.reply() == OwnedReply.DONE)
-                    .doOnNext(done -> {
-                        if (done) {
-                            table.expirySet(key, value, ifDone);
-                        }
-                        changedHere(key, done);
-                    });
+            Supplier<Duration> left = environment.countdown(timeout);
+            return environment.store().extend(key, value, expiry, timeout).flatMap(answer -> {
+                if (answer.reply() != OwnedReply.DONE) {
+                    return Mono.just(false);
+                }
+                table.expirySet(key, value, ifDone);
+                changedHere(key, true);
+                return defaults.replicas() == 0 ? Mono.just(true)
+                        : environment.store().replicated(key, answer, defaults.replicas(), left.get()).thenReturn(true);
+            });
         })).onErrorMap(failure -> Unavailable.unavailable(key, failure)));
+    }
+
+    private void requireReplicasSupported() {
+        String unsupported = defaults.replicas() == 0 ? null : environment.store().whyUnsupported(defaults);
+        if (unsupported != null) {
+            throw new IllegalArgumentException(unsupported);
+        }
     }
 
     Mono<String> query(LockKey key) {

@@ -45,7 +45,8 @@ class ArchitectureTest {
     @CsvSource({
         "waiting,            holding work store operator time",
         "holding,            work store operator time",
-        "lettuce,            lettuce.connection lettuce.command store",
+        "lettuce,            lettuce.replicas lettuce.connection lettuce.command store",
+        "lettuce.replicas,   lettuce.connection lettuce.command store operator time",
         "lettuce.cluster,    lettuce.connection lettuce.command store operator time",
         "lettuce.connection, lettuce.command store operator time",
         "lettuce.command,    store",

@@ -5,13 +5,16 @@ import io.redislock.LockState;
 import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
+import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
 import java.time.Duration;
 import java.util.Queue;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
+import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 import reactor.util.concurrent.Queues;
 import reactor.util.context.ContextView;
@@ -33,6 +36,8 @@ final class Extensions {
     private final AtomicInteger steps = new AtomicInteger();
     private volatile @Nullable Extension inFlight;
     private volatile @Nullable Runnable thenRelease;
+    /** Changes whenever the expiry is set by the owner value. */
+    private volatile @Nullable Object expirySet;
 
     Extensions(HeldLease held) {
         this.held = held;
@@ -61,6 +66,11 @@ final class Extensions {
     void stop(Runnable release) {
         thenRelease = release;
         step();
+    }
+
+    /** The expiry was set by the owner value, which may have undone an extension that waits for replicas. */
+    void expirySet() {
+        expirySet = new Object();
     }
 
     private void step() {
@@ -138,12 +148,28 @@ final class Extensions {
             }
             held.onExtending(expiry);
             OwnedKey ours = held.owned();
-            call = held.environment().store()
-                    .prolong(ours.key(), ours.value(), expiry,
-                            held.environment().fencing(held.options(), expiry, held.fencingToken()), timeout)
-                    .contextWrite(context)
+            Mono<Answer<OwnedReply>> command = held.environment().store().prolong(ours.key(), ours.value(), expiry,
+                    held.environment().fencing(held.options(), expiry, held.fencingToken()), timeout);
+            if (held.options().replicas() > 0) {
+                Supplier<Duration> left = held.environment().countdown(timeout);
+                command = command.flatMap(answer -> replicated(answer, left.get()).thenReturn(answer));
+            }
+            call = command.contextWrite(context)
                     .subscribe(answer -> end(() -> outcome.tryEmitValue(decide(answer.reply(), ifDone))),
                             failure -> failed(failure, ifDone));
+        }
+
+        /** Completes when the answer counts. */
+        private Mono<Void> replicated(Answer<?> answer, Duration within) {
+            int replicas = held.options().replicas();
+            if (replicas == 0 || answer.reply() != OwnedReply.DONE || !held.lease().isHeld()) {
+                return Mono.empty();
+            }
+            Object before = expirySet;
+            return held.environment().store().replicated(held.owned().key(), answer, replicas, within)
+                    .then(Mono.<Void>defer(() -> expirySet == before ? Mono.empty() : Mono.error(
+                            StoreFailure.outcomeUnknown("its expiry was set by value during the extension", null))))
+                    .onErrorComplete(failure -> !held.lease().isHeld()); // then the prolonged key is to be released
         }
 
         /** Cancels the call, so that nothing more is sent for it: the source of a missing script, for instance. */
@@ -179,8 +205,8 @@ final class Extensions {
                     if (!awaitLateReply) {
                         fail(failure);
                     }
-                    store.lateReply().subscribe(late ->
-                            outcome.tryEmitValue(decide((OwnedReply) late.reply(), ifDone)));
+                    store.lateReply().flatMap(late -> replicated(late, timeout).thenReturn((OwnedReply) late.reply()))
+                            .subscribe(late -> outcome.tryEmitValue(decide(late, ifDone)), this::fail);
                     store.over().subscribe(null, null, () -> fail(failure)); // if there was no reply
                 } else {
                     fail(failure);

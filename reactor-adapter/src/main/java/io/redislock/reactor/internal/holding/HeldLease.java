@@ -53,7 +53,7 @@ public final class HeldLease extends Deadline {
     private final OwnedKey owned;
     private final Lease lease;
     private final long fencingToken;
-    private final long startNanos;
+    private long startNanos;
     /** When the server has deleted the key at the latest, by the local clock. */
     private volatile long keyEndNanos;
     /** Needs no serializing: the lease decides whether it was lost or released first. */
@@ -65,6 +65,8 @@ public final class HeldLease extends Deadline {
     private volatile boolean disarmed;
     /** Whether closing waits for it. Guarded by this object's monitor. */
     private boolean inUse = true;
+    /** Whether replicas have yet to acknowledge it. Guarded by this object's monitor. */
+    private boolean withheld;
     private volatile @Nullable HolderRelease release;
     private volatile @Nullable Extensions extensions;
     private volatile @Nullable OwnershipCheck ownershipCheck;
@@ -84,11 +86,29 @@ public final class HeldLease extends Deadline {
         this.shared = shared;
         this.environment = environment;
         this.owned = owned;
+        this.withheld = shared == null && owned.options().replicas() > 0;
         this.fencingToken = fencingToken;
         this.startNanos = environment.clock().nanoTime();
         this.keyEndNanos = startNanos + options().expiry().toNanos();
         this.lease = new Lease(environment.clock(), validity, this::onLoss);
         environment.closing().leaseBegun();
+    }
+
+    /** The replicas have it, and the holder's time begins. Returns false when it was lost before. */
+    public synchronized boolean acknowledge() {
+        startNanos = environment.clock().nanoTime();
+        withheld = !lease.isHeld();
+        return !withheld;
+    }
+
+    /** Such a lease was never reported as acquired, so its end is not reported either. */
+    boolean isWithheld() {
+        if (options().replicas() == 0) {
+            return false;
+        }
+        synchronized (this) {
+            return withheld;
+        }
     }
 
     /** Called once, before the subscriber gets the lock. */
@@ -240,6 +260,12 @@ public final class HeldLease extends Deadline {
 
     /** The expiry was set by the owner value, and may be over before the timer fires. */
     public void expirySet(Validity validity) {
+        if (options().replicas() > 0) {
+            extensions().expirySet();
+            if (lease.validity().later(validity, environment.clock()) == validity) {
+                return; // the replicas may not have it
+            }
+        }
         if (lease.reset(validity)) {
             Schedulers.parallel().schedule(lease::isHeld, lease.remaining().toNanos(), TimeUnit.NANOSECONDS);
         }
@@ -292,7 +318,7 @@ public final class HeldLease extends Deadline {
                 && next.commandTimeout().equals(options().commandTimeout())
                 && common.mayBeHandedOn(lease.validity().remaining(environment.clock()))
                 && lease.loss().isEmpty() && lease.isBeforeDeadline() && leaveFor().toMillis() <= 0;
-        boolean untouched = !owned.copyMayFollow() && extensions == null && ownershipCheck == null;
+        boolean untouched = !owned.copyMayFollow() && extensions == null && ownershipCheck == null && !isWithheld();
         if (!alike || !untouched || !SHOWN_VALUE.compareAndSet(this, null, environment.tokens().next().value())) {
             return null;
         }
@@ -391,6 +417,9 @@ public final class HeldLease extends Deadline {
     }
 
     void reportLoss(LockLoss reason, Duration heldFor) {
+        if (isWithheld()) {
+            return;
+        }
         logLoss(reason, heldFor);
         environment.listener().lost(options().name(), key(), reason, heldFor);
     }

@@ -8,6 +8,7 @@ import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Deadlines;
 import java.time.Duration;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.CoreSubscriber;
 import reactor.core.publisher.Hooks;
@@ -29,6 +30,12 @@ public record LockEnvironment(LockStore store, OwnerTokens tokens, LeaseClock cl
      */
     public <T> Mono<T> scheduled(Mono<T> signals) {
         return scheduler == null ? signals : signals.publishOn(scheduler);
+    }
+
+    /** Tells what is left of a timeout that begins now. */
+    public Supplier<Duration> countdown(Duration timeout) {
+        long startNanos = clock.nanoTime();
+        return () -> timeout.minusNanos(clock.nanoTime() - startNanos);
     }
 
     /**

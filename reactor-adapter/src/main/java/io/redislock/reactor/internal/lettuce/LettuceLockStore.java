@@ -11,6 +11,7 @@ import io.redislock.reactor.internal.lettuce.connection.Acquiring;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
 import io.redislock.reactor.internal.lettuce.connection.StoreCall;
+import io.redislock.reactor.internal.lettuce.replicas.Replication;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.KeyWatcher;
@@ -32,11 +33,13 @@ public final class LettuceLockStore implements LockStore {
 
     private final Connections connections;
     private final SharedCommands shared;
+    private final Replication replication;
 
     /** @param connections used by this store alone, and closed by it */
     public LettuceLockStore(Connections connections) {
         this.connections = connections;
         this.shared = new SharedCommands(connections);
+        this.replication = new Replication(connections);
     }
 
     @Override
@@ -130,6 +133,11 @@ public final class LettuceLockStore implements LockStore {
     }
 
     @Override
+    public Mono<Void> replicated(LockKey key, Answer<?> answer, int replicas, Duration timeout) {
+        return replication.await(key.onTheWire(), answer, replicas, timeout);
+    }
+
+    @Override
     public Optional<String> whyNoFencingTokens() {
         return Optional.empty();
     }
@@ -151,7 +159,7 @@ public final class LettuceLockStore implements LockStore {
 
     @Override
     public Mono<Void> close() {
-        return connections.close();
+        return Mono.whenDelayError(replication.close(), connections.close());
     }
 
     private <T> Mono<Answer<T>> script(LockScript script, LongFunction<T> parser, Duration timeout, LockKey key,

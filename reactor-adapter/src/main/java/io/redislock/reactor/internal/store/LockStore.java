@@ -112,6 +112,14 @@ public interface LockStore {
         return prolong(key, value, expiry, null, timeout);
     }
 
+    /**
+     * Completes when this many replicas have what the answered command wrote or found, or fails with a
+     * {@link StoreFailure}. Delays no other command. A store that has no failovers completes at once.
+     */
+    default Mono<Void> replicated(LockKey key, Answer<?> answer, int replicas, Duration timeout) {
+        return Mono.empty();
+    }
+
     /** Why this store cannot guarantee what the options ask for, as a message; {@code null} when it can. */
     default @Nullable String whyUnsupported(LockOptions options) {
         return null;

@@ -14,6 +14,7 @@ import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Ticket;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.RejectedExecutionException;
@@ -30,7 +31,8 @@ import reactor.util.context.Context;
  */
 final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply>> {
 
-    private record Claim(List<OwnerToken> tokens, Validity validity) {
+    /** @param sentNanos read only when replicas are wanted */
+    private record Claim(List<OwnerToken> tokens, Validity validity, Duration timeout, long sentNanos) {
     }
 
     private final LockEntry entry;
@@ -58,7 +60,8 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
             Duration expiry = options.expiry();
             List<OwnerToken> tokens = leases == 1 ? List.of(environment().tokens().next())
                     : Stream.generate(environment().tokens()::next).limit(leases).toList();
-            claim = new Claim(tokens, Validity.ofCommandSentNow(environment().clock(), expiry));
+            claim = new Claim(tokens, Validity.ofCommandSentNow(environment().clock(), expiry), timeout,
+                    options.replicas() == 0 ? 0 : environment().clock().nanoTime());
             LockStore store = environment().store();
             LockEnvironment.send(leases > 1 ? store.acquireEach(waiter.key(), tokens, expiry, timeout)
                     : store.acquire(waiter.key(), tokens.get(0), expiry,
@@ -102,6 +105,18 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
         return new HeldLease(environment(), acquired, claim().validity, answer.reply().fencingToken());
     }
 
+    /** Gives the lease to its waiter, once the replicas that it wants have acknowledged it. */
+    void deliver(HeldLease lease, Waiter holder, Answer<AcquireReply> answer) {
+        if (holder.options().replicas() == 0) {
+            holder.granted(lease);
+            return;
+        }
+        Duration sinceSent = Duration.ofNanos(environment().clock().nanoTime() - claim().sentNanos);
+        Duration left = holder == waiter ? claim().timeout.minus(sinceSent)
+                : holder.options().commandTimeout().minus(Collections.min(List.of(sinceSent, holder.waited())));
+        new ReplicatedGrant(holder, lease).await(answer, left);
+    }
+
     /** Releases the key that it has acquired, or may have. */
     void releaseAll() {
         release(0, leases, true);
@@ -140,7 +155,7 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
     /** Reports to the entry how a command ends that had no answer in time. */
     void observe(StoreFailure unanswered) {
         unanswered.lateReply().subscribe(late ->
-                entry.answered(this, new Answer<>((AcquireReply) late.reply(), late.resent())));
+                entry.answered(this, new Answer<>((AcquireReply) late.reply(), late.resent(), late.origin())));
         unanswered.over().subscribe(null, null, () -> entry.over(this));
     }
 

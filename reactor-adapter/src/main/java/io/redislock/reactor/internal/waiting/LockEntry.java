@@ -536,7 +536,7 @@ final class LockEntry {
             HeldLease lease = answered.lease(index, waiter, answer);
             holders.add(lease, steps);
             waiters.remove(waiter);
-            steps.then(() -> waiter.granted(lease));
+            steps.then(() -> answered.deliver(lease, waiter, answer));
         }
         return answer.reply().leases();
     }

@@ -5,6 +5,7 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.store.Ticket;
 import java.time.Duration;
 import java.util.function.Function;
+import java.util.function.UnaryOperator;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
@@ -27,6 +28,11 @@ public final class SingleCall<T> extends Ticket {
 
     /** To be subscribed to once, at once, and never cancelled: use {@link #withdraw}. */
     public Mono<T> run(LockTable table, LockKey key, boolean isQuery) {
+        return run(table, key, isQuery, UnaryOperator.identity());
+    }
+
+    /** @param sequel what follows the answer, outside the window but still counted as pending */
+    public Mono<T> run(LockTable table, LockKey key, boolean isQuery, UnaryOperator<Mono<T>> sequel) {
         int weight = table.pending().weight(false);
         Throwable refusal = table.pending().begin(key, options, weight, isQuery ? PendingCalls.QUERY_RESERVE : 0);
         if (refusal != null) {
@@ -36,6 +42,7 @@ public final class SingleCall<T> extends Ticket {
         return turn.asMono().flatMap(command)
                 .doOnSuccess(answer -> leave())
                 .doOnError(this::leave)
+                .as(sequel)
                 .doOnTerminate(() -> table.pending().end(weight));
     }
 

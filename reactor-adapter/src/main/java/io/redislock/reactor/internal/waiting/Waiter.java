@@ -41,6 +41,8 @@ public final class Waiter extends Mono<HeldLease> {
     private final long endNanos;
     private @Nullable CoreSubscriber<? super HeldLease> actual;
     private volatile boolean cancelled;
+    /** Present once it has left the entry with a lease that replicas have yet to acknowledge. */
+    volatile @Nullable ReplicatedGrant grant;
     private boolean nested;
     private int pendingWeight;
 
@@ -91,6 +93,10 @@ public final class Waiter extends Mono<HeldLease> {
     public void cancelled() {
         cancelled = true;
         table.leave(this);
+        ReplicatedGrant withheld = grant;
+        if (withheld != null) {
+            withheld.cancel();
+        }
     }
 
     /** Whether closing has come too far for this caller to get a lock. */

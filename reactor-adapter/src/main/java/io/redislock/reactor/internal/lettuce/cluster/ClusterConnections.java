@@ -84,6 +84,11 @@ public final class ClusterConnections extends Connections {
         return at(slots.masterOf(slotOf(key)));
     }
 
+    @Override
+    public Mono<StatefulRedisConnection<String, String>> openBeside(PrimaryConnection server) {
+        return connecting.apply(nodes.at(addressOf(server)));
+    }
+
     /** The slot of a key, whatever the default charset of the machine is. */
     public static int slotOf(String key) {
         return SlotHash.getSlot(StringCodec.UTF8.encodeKey(key));

@@ -64,6 +64,13 @@ public abstract class StoreRequest<R> {
                 Words.of(key, expiryMillis));
     }
 
+    /** Sets an empty key, even when memory is full: Redis lets a script finish that has begun to write. */
+    public static StoreRequest<String> mark(String key, String expiryMillis) {
+        String script = "redis.call('DEL', KEYS[1]) return redis.call('SET', KEYS[1], '', 'PX', ARGV[1])";
+        return new Plain<>(CommandType.EVAL, key, () -> new StatusOutput<>(StringCodec.UTF8),
+                Words.ofScript(script, key, NONE, new String[] {expiryMillis}));
+    }
+
     /** Asks for an answer only. */
     public static StoreRequest<String> ping() {
         return new Plain<>(CommandType.PING, NO_KEY, () -> new StatusOutput<>(StringCodec.UTF8), Words.of());

@@ -38,6 +38,9 @@ public abstract class Connections {
     /** Leads to the server that has this key, as far as is known. */
     public abstract PrimaryConnection to(String key);
 
+    /** Opens a further connection for the caller to close, normally to this server. A cancelled one is closed. */
+    public abstract Mono<StatefulRedisConnection<String, String>> openBeside(PrimaryConnection server);
+
     /** How to send a copy of a command after this error; {@code null} when the error is the answer. */
     public abstract @Nullable Consumer<StoreCommand<?>> redirection(String key, StoreCommand<?> refused, String error);
 

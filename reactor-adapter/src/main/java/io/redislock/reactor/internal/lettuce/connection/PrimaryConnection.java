@@ -60,6 +60,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     /** Only where the client may drop commands. */
     private final @Nullable DroppedCommands dropped;
     private volatile Outbox outbox;
+    private volatile Session session;
     /** Whether something was read since the last check. */
     private volatile boolean heard;
     private volatile int checking;
@@ -78,6 +79,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
             Mono<StatefulRedisConnection<String, String>> another) {
         this(another, connection.getOptions());
         outbox = new Outbox(this, connection);
+        session = new Session(outbox);
         connection.addListener(this);
     }
 
@@ -88,6 +90,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         this.dropped = options.getReplayFilter() == ClientOptions.DEFAULT_REPLAY_FILTER
                 ? null : new DroppedCommands(this);
         this.outbox = new Outbox(this, null);
+        this.session = new Session(outbox);
     }
 
     /** The connection that a command was sent on. */
@@ -98,6 +101,11 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     @Override
     public PrimaryConnection to(String key) {
         return this;
+    }
+
+    @Override
+    public Mono<StatefulRedisConnection<String, String>> openBeside(PrimaryConnection server) {
+        return another;
     }
 
     @Override
@@ -140,6 +148,12 @@ public final class PrimaryConnection extends Connections implements RedisConnect
 
     public Outbox outbox() {
         return outbox;
+    }
+
+    /** The session of the reply that is being read; {@code null} when its connection has been replaced. */
+    @Nullable Session sessionOf(StoreCommand<?> replied) {
+        Session present = session;
+        return present.includes(replied) ? present : null;
     }
 
     public Window window() {
@@ -255,6 +269,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         if (connection == outbox.connection()) { // else it was replaced
             tell(Tracking::disconnected);
             search(NO_CONNECTION);
+            nextSession().end();
         }
     }
 
@@ -263,6 +278,13 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         if (connection == outbox.connection()) {
             serves();
         }
+    }
+
+    /** Returns the previous one, to be ended outside the monitor. */
+    private synchronized Session nextSession() {
+        Session previous = session;
+        session = new Session(outbox);
+        return previous;
     }
 
     private void tell(Consumer<Tracking> event) {
@@ -309,6 +331,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     /** Uses this connection if another than the present one is needed, else closes it. */
     public void replace(StatefulRedisConnection<String, String> made) {
         StatefulRedisConnection<String, String> old;
+        Session previous;
         synchronized (this) {
             old = outbox.connection();
             if (isOver() || !search.succeeded() && old != null) {
@@ -317,9 +340,11 @@ public final class PrimaryConnection extends Connections implements RedisConnect
             }
             made.addListener(this);
             outbox = new Outbox(this, made);
+            previous = nextSession();
         }
         serves();
         drop(old);
+        previous.end();
     }
 
     /** What the connection has not answered is sent again. */
@@ -333,13 +358,16 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     /** Another server has the keys of this one. What is unanswered goes there, and a later command connects again. */
     public void disconnect() {
         StatefulRedisConnection<String, String> old;
+        Session previous;
         synchronized (this) {
             search.end();
             refusing = false;
             old = outbox.connection();
             outbox = new Outbox(this, null);
+            previous = nextSession();
         }
         drop(old);
+        previous.end();
         sendParked();
     }
 
@@ -378,6 +406,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
                 search.end();
                 last = outbox.connection();
             }
+            session.end();
             return last == null ? Mono.empty() : Mono.fromFuture(last.closeAsync(), true);
         }).doOnTerminate(() -> {
             sendParked(); // they fail

@@ -159,7 +159,8 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                     return;
                 }
             }
-            if (!ends(reply, resent)) {
+            Answer<T> answer = reply == null ? null : new Answer<>(reply, resent, from.sessionOf(replied));
+            if (!ends(answer)) {
                 return;
             }
             CoreSubscriber<? super Answer<T>> subscriber = takeSubscriber();
@@ -168,8 +169,8 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                 String message = "Redis answered with an error: " + error + ErrorHint.forReply(error);
                 subscriber.onError(resent
                         ? StoreFailure.outcomeUnknown(message, cause) : StoreFailure.withoutEffect(message, cause));
-            } else if (reply != null) {
-                subscriber.onNext(new Answer<>(reply, resent));
+            } else if (answer != null) {
+                subscriber.onNext(answer);
                 subscriber.onComplete();
             } else {
                 subscriber.onError(StoreFailure.outcomeUnknown("Redis answered a script with nil", null));
@@ -298,16 +299,16 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
         }
 
         /** Returns whether the subscriber still waits. If not, its time was up, and the aftermath gets the reply. */
-        private boolean ends(@Nullable T reply, boolean resent) {
+        private boolean ends(@Nullable Answer<T> answer) {
             if (PHASE.compareAndSet(this, SENT, OVER)) {
                 unset();
                 return true;
             }
             Aftermath<T> end = aftermath();
-            if (reply == null) {
+            if (answer == null) {
                 end.late.tryEmitEmpty();
             } else {
-                end.late.tryEmitValue(new Answer<>(reply, resent));
+                end.late.tryEmitValue(answer);
             }
             end.over.tryEmitEmpty();
             return false;

@@ -1,0 +1,62 @@
+package io.redislock.reactor.internal.lettuce.replicas;
+
+import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.Session;
+import io.redislock.reactor.internal.store.Answer;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+
+/**
+ * Waits until replicas have a write. WAIT blocks its connection, so it needs a second one, where it counts only the
+ * writes of that connection. A {@link Marker} links the two:
+ * <pre>
+ *   shared connection    grant, grant, renewal .. SET marker
+ *   second connection                                         DEL marker, WAIT
+ * </pre>
+ * If DEL finds the marker, its server has the writes before it, and so has each replica that acknowledges the DEL.
+ */
+public final class Replication {
+
+    /** Each count has its own connection, so that a WAIT for two replicas does not hold up one for a single replica. */
+    private record Group(Session session, int replicas) {
+    }
+
+    private final Connections connections;
+    private final Map<Group, Acknowledgements> groups = new ConcurrentHashMap<>();
+
+    public Replication(Connections connections) {
+        this.connections = connections;
+    }
+
+    /** See {@link io.redislock.reactor.internal.store.LockStore#replicated}. */
+    public Mono<Void> await(String key, Answer<?> answer, int replicas, Duration timeout) {
+        return answer.origin() instanceof Session session
+                ? Mono.create(sink -> of(new Group(session, replicas)).add(key, timeout, sink))
+                : Mono.error(Acknowledgements.disconnected(replicas));
+    }
+
+    /** Completes when the second connections are closed. Any that is opened later ends with its session. */
+    public Mono<Void> close() {
+        return Flux.fromIterable(groups.values()).flatMap(Acknowledgements::close).then();
+    }
+
+    private Acknowledgements of(Group group) {
+        Acknowledgements known = groups.get(group);
+        if (known != null) {
+            return known;
+        }
+        Acknowledgements created = new Acknowledgements(connections, group.session, group.replicas);
+        Acknowledgements other = groups.putIfAbsent(group, created);
+        if (other != null) {
+            return other;
+        }
+        group.session.ended().subscribe(null, null, () -> {
+            groups.remove(group);
+            created.close(); // no marker can follow its writes any more
+        });
+        return created;
+    }
+}

@@ -1,0 +1,126 @@
+package io.redislock.reactor.internal.lettuce.replicas;
+
+import io.lettuce.core.RedisBusyException;
+import io.lettuce.core.RedisChannelHandler;
+import io.lettuce.core.RedisCommandExecutionException;
+import io.lettuce.core.RedisConnectionStateListener;
+import io.lettuce.core.RedisException;
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.codec.StringCodec;
+import io.lettuce.core.output.IntegerOutput;
+import io.lettuce.core.output.StatusOutput;
+import io.lettuce.core.protocol.AsyncCommand;
+import io.lettuce.core.protocol.Command;
+import io.lettuce.core.protocol.CommandArgs;
+import io.lettuce.core.protocol.CommandType;
+import io.lettuce.core.protocol.RedisCommand;
+import io.redislock.reactor.internal.store.StoreFailure;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
+
+/**
+ * The connection that WAIT may block. It does not survive a disconnect: Lettuce would resend WAIT on a socket that has
+ * written nothing, where even a frozen replica counts.
+ *
+ * <p>Calls fail with a {@link StoreFailure} when a retry cannot help.
+ */
+final class WaitConnection implements RedisConnectionStateListener {
+
+    /** An idle Redis notices the timeout of a WAIT up to 100 ms late. */
+    private static final Duration GRACE = Duration.ofMillis(500);
+
+    private final StatefulRedisConnection<String, String> connection;
+    private final int replicas;
+    private final Duration patience;
+    private final AtomicBoolean open = new AtomicBoolean(true);
+
+    /** @param connectTime how long connecting took, which is several round trips */
+    WaitConnection(StatefulRedisConnection<String, String> connection, int replicas, Duration connectTime) {
+        this.connection = connection;
+        this.replicas = replicas;
+        this.patience = GRACE.plus(connectTime);
+        connection.addListener(this);
+    }
+
+    /** Deletes the marker, and emits how many replicas have acknowledged that in time. Fails if it was absent. */
+    Mono<Long> deleteAndAwait(Marker marker, Duration time) {
+        return Mono.defer(() -> {
+            List<RedisCommand<String, String, ?>> batch = new ArrayList<>();
+            if (marker.asking()) {
+                batch.add(new Command<>(CommandType.ASKING, new StatusOutput<>(StringCodec.UTF8)));
+            }
+            Mono<Long> deleted = add(batch, CommandType.DEL, args().addKey(marker.key()))
+                    .filter(keys -> keys == 1)
+                    .switchIfEmpty(Mono.error(() -> new RedisException("a second connection reached another server")));
+            return send(batch, deleted.then(addWait(batch, time)), time);
+        });
+    }
+
+    /** Goes on waiting for the last deletion. */
+    Mono<Long> await(Duration time) {
+        return Mono.defer(() -> {
+            List<RedisCommand<String, String, ?>> batch = new ArrayList<>();
+            return send(batch, addWait(batch, time), time);
+        });
+    }
+
+    private Mono<Long> addWait(List<RedisCommand<String, String, ?>> batch, Duration time) {
+        return add(batch, CommandType.WAIT, args().add(replicas).add(time.toMillis()))
+                .onErrorMap(RedisCommandExecutionException.class, WaitConnection::refused);
+    }
+
+    private static Throwable refused(RedisCommandExecutionException error) {
+        String reply = String.valueOf(error.getMessage());
+        return error instanceof RedisBusyException ? error : StoreFailure.outcomeUnknown(
+                "Redis refuses WAIT, which replicas() needs: " + reply
+                        + (reply.startsWith("NOPERM") ? ". Grant +wait: see ACL SETUSER" : ""), error);
+    }
+
+    private Mono<Long> add(List<RedisCommand<String, String, ?>> batch, CommandType type,
+            CommandArgs<String, String> args) {
+        var command = new AsyncCommand<>(new Command<>(type, new IntegerOutput<>(StringCodec.UTF8), args));
+        Sinks.One<Long> reply = Sinks.one();
+        command.whenComplete((value, failure) -> {
+            if (failure instanceof RedisCommandExecutionException) {
+                reply.tryEmitError(failure);
+            } else if (failure != null || !isOpen()) {
+                reply.tryEmitError(new RedisException("the connection for WAIT was lost", failure));
+            } else {
+                reply.tryEmitValue(value);
+            }
+        });
+        batch.add(command);
+        return reply.asMono();
+    }
+
+    private Mono<Long> send(List<RedisCommand<String, String, ?>> batch, Mono<Long> count, Duration time) {
+        connection.dispatch(batch);
+        return count.timeout(time.plus(patience), Mono.error(() -> new RedisException("Redis did not answer WAIT")))
+                .doOnError(failure -> !(failure instanceof StoreFailure), failure -> close());
+    }
+
+    private static CommandArgs<String, String> args() {
+        return new CommandArgs<>(StringCodec.UTF8);
+    }
+
+    boolean isOpen() {
+        return open.get();
+    }
+
+    @Override
+    public void onRedisDisconnected(RedisChannelHandler<?, ?> handler) {
+        close();
+    }
+
+    /** Begins to close, and returns what completes when that is done. */
+    Mono<Void> close() {
+        // The shutdown of the client may have come first, and Lettuce warns of a second close.
+        boolean first = open.getAndSet(false)
+                && !(connection instanceof RedisChannelHandler<?, ?> handler && handler.isClosed());
+        return first ? Mono.fromFuture(connection.closeAsync(), true) : Mono.empty();
+    }
+}

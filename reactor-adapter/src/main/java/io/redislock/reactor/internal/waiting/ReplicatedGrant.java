@@ -1,0 +1,89 @@
+package io.redislock.reactor.internal.waiting;
+
+import io.redislock.LockLoss;
+import io.redislock.reactor.internal.holding.HeldLease;
+import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.Unavailable;
+import java.time.Duration;
+import java.util.concurrent.atomic.AtomicBoolean;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+
+/**
+ * Withholds a lease from its waiter until replicas have acknowledged it, and otherwise releases it. To the
+ * {@link LockEntry} it is a holder like any other, so slow replicas neither occupy the window nor look like a silent
+ * server to the other waiters.
+ */
+final class ReplicatedGrant {
+
+    private final Waiter waiter;
+    private final HeldLease lease;
+    private final AtomicBoolean decided = new AtomicBoolean();
+    private final Disposable.Swap acknowledgement = Disposables.swap();
+    private final Disposable.Swap loss = Disposables.swap();
+
+    ReplicatedGrant(Waiter waiter, HeldLease lease) {
+        this.waiter = waiter;
+        this.lease = lease;
+    }
+
+    /** @param timeout what is left of the waiter's command timeout */
+    void await(Answer<?> answer, Duration timeout) {
+        waiter.grant = this;
+        if (waiter.isCancelled()) {
+            cancel();
+            return;
+        }
+        Duration remaining = lease.lease().remaining();
+        loss.update(lease.lost().subscribe(reason -> fail(lost(reason))));
+        acknowledgement.update(waiter.environment().store()
+                .replicated(waiter.key(), answer, waiter.options().replicas(),
+                        remaining.compareTo(timeout) < 0 ? remaining : timeout)
+                .subscribe(null, this::fail, this::acknowledged, waiter.context()));
+    }
+
+    private void acknowledged() {
+        if (!decides()) {
+            return;
+        }
+        if (lease.acknowledge()) {
+            waiter.granted(lease);
+        } else {
+            refuse(lost(lease.loss().orElse(LockLoss.CLOSED)));
+        }
+    }
+
+    private Throwable lost(LockLoss reason) {
+        return reason == LockLoss.CLOSED ? Unavailable.closed(waiter.key()) : Unavailable.unavailable(waiter.key(),
+                "it was lost (" + reason + ") before " + waiter.options().replicas() + " replicas acknowledged it",
+                true);
+    }
+
+    private void fail(Throwable failure) {
+        if (decides()) {
+            refuse(failure);
+        }
+    }
+
+    private void refuse(Throwable failure) {
+        lease.releaseNow(waiter.context());
+        waiter.unavailable(Unavailable.unavailable(waiter.key(), failure));
+    }
+
+    void cancel() {
+        if (decides()) {
+            lease.releaseNow(waiter.context());
+            waiter.abandoned();
+        }
+    }
+
+    /** Returns whether this is the first outcome. */
+    private boolean decides() {
+        if (decided.getAndSet(true)) {
+            return false;
+        }
+        acknowledgement.dispose();
+        loss.dispose();
+        return true;
+    }
+}

@@ -1,0 +1,125 @@
+package io.redislock.reactor.holding;
+
+import io.redislock.LockLoss;
+import io.redislock.LockOptions;
+import io.redislock.LockState;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.StoreLocks;
+import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.support.VirtualLocks;
+import io.redislock.test.internal.ReactorClock;
+import java.lang.reflect.Proxy;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import reactor.core.publisher.Mono;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+/** What acknowledgements mean for a lease, in virtual time. */
+class ReplicatedLeaseTest {
+
+    private static final Duration SECOND = Duration.ofSeconds(1);
+    private static final LockOptions OPTIONS = LockOptions.defaults().replicas(1).expiry(Duration.ofSeconds(30))
+            .commandTimeout(SECOND);
+
+    private final VirtualLocks virtual = new VirtualLocks();
+    private final LockStore store = (LockStore) Proxy.newProxyInstance(getClass().getClassLoader(),
+            new Class<?>[] {LockStore.class}, (proxy, method, args) -> method.getName().equals("replicated")
+                    ? replicated((Duration) args[3]) : method.invoke(virtual.store, args));
+    private final ReactiveRedisLocks locks = StoreLocks.on(store, new ReactorClock(), builder -> { });
+
+    private Mono<Void> replicas = Mono.empty();
+
+    private Mono<Void> replicated(Duration timeout) {
+        return replicas.timeout(timeout, Mono.error(StoreFailure.outcomeUnknown("too few replicas", null)));
+    }
+
+    @AfterEach
+    void close() {
+        locks.close().subscribe();
+        virtual.close();
+    }
+
+    @Test
+    void storeInMemoryNeedsNoReplicas() {
+        assertThat(virtual.locks.withLock("key", OPTIONS, lock -> lock.extend(SECOND)).toFuture())
+                .isCompletedWithValue(true);
+    }
+
+    @Test
+    void commandAndAcknowledgementShareOneTimeout() {
+        replicas = Mono.never();
+        virtual.store.latency(Duration.ofMillis(600));
+        CompletableFuture<RedisLock> call = locks.acquire("key", OPTIONS).toFuture();
+
+        virtual.pass(Duration.ofMillis(999));
+        assertThat(call).isNotDone();
+        virtual.pass(Duration.ofMillis(1));
+
+        assertThat(call).isCompletedExceptionally();
+        assertThat(virtual.store.value("key")).isEmpty();
+    }
+
+    @Test
+    void waiterWithAShorterTimeoutGetsTheKeyAfterwards() {
+        replicas = Mono.never();
+        locks.acquire("key", OPTIONS.commandTimeout(Duration.ofSeconds(5))).toFuture();
+        var next = locks.acquire("key", OPTIONS.replicas(0).waitAtMost(Duration.ofMinutes(1))).toFuture();
+
+        virtual.pass(Duration.ofSeconds(6));
+
+        assertThat(next).isCompleted();
+    }
+
+    @Test
+    void lateGrantNeedsAcknowledgementForTheNextWaiter() {
+        replicas = Mono.never();
+        virtual.store.latency(Duration.ofSeconds(2));
+        locks.acquire("key", OPTIONS).toFuture();
+        var next = locks.acquire("key", OPTIONS.commandTimeout(Duration.ofSeconds(5))).toFuture();
+
+        virtual.pass(Duration.ofSeconds(5));
+
+        assertThat(next).failsWithin(Duration.ZERO).withThrowableThat().withMessageContaining("too few replicas");
+    }
+
+    @ParameterizedTest(name = "replies take {0} s")
+    @ValueSource(ints = {0, 2})
+    void renewalCountsOnlyWhenAcknowledged(int latency) {
+        RedisLock lock = locks.acquire("key", OPTIONS.autoRenew(Duration.ofHours(1))).block();
+        virtual.store.latency(Duration.ofSeconds(latency));
+
+        replicas = Mono.never();
+        virtual.pass(Duration.ofSeconds(15));
+        assertThat(lock.state()).isEqualTo(LockState.SUSPECT);
+
+        replicas = Mono.empty();
+        virtual.pass(Duration.ofMinutes(1));
+        assertThat(lock.state()).isNotEqualTo(LockState.LOST);
+
+        replicas = Mono.never();
+        virtual.pass(OPTIONS.expiry());
+        assertThat(lock.lost().toFuture()).isCompletedWithValue(LockLoss.EXPIRED);
+    }
+
+    @Test
+    void expirySetByValueOnlyShortensTheLease() {
+        RedisLock lock = locks.acquire("key", OPTIONS).block();
+        locks.extend("key", lock.value(), Duration.ofHours(1)).block();
+        assertThat(lock.remaining()).isLessThan(OPTIONS.expiry());
+
+        replicas = Mono.delay(Duration.ofMillis(500)).then();
+        CompletableFuture<Boolean> undone = lock.extend(Duration.ofHours(2)).toFuture();
+        locks.extend("key", lock.value(), Duration.ofSeconds(5)).block();
+        virtual.pass(SECOND);
+
+        assertThat(undone).isCompletedExceptionally();
+        assertThat(lock.remaining()).isLessThan(Duration.ofSeconds(5));
+    }
+}

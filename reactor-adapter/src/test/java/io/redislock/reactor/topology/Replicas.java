@@ -1,0 +1,46 @@
+package io.redislock.reactor.topology;
+
+import io.lettuce.core.api.sync.RedisCommands;
+import io.redislock.LockOptions;
+import io.redislock.RedisLockException;
+import io.redislock.reactor.support.LocksFixture;
+import io.redislock.testsupport.Await;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import reactor.core.publisher.Mono;
+
+/** What the tests of {@link LockOptions#replicas} share. */
+final class Replicas {
+
+    static final LockOptions ONE = LocksFixture.PATIENT.replicas(1);
+    static final LockOptions TWO = LocksFixture.PATIENT.replicas(2);
+
+    private Replicas() {
+    }
+
+    static <T> T get(Mono<T> result) {
+        return result.block(Await.PATIENCE);
+    }
+
+    static <T> T get(CompletableFuture<T> result) {
+        return get(Mono.fromFuture(result));
+    }
+
+    static void awaitBlockedWait(RedisCommands<String, String> primary) {
+        Await.until("a WAIT blocks", () -> primary.clientList().lines()
+                .anyMatch(client -> client.contains(" flags=b ") && client.contains(" cmd=wait ")));
+    }
+
+    /** Repeats a call with a short timeout, which on a busy machine may end too early. It must never succeed. */
+    static void awaitFailure(String message, Supplier<Mono<?>> call) {
+        Await.until(message, () -> get(call.get()
+                .<Boolean>then(Mono.error(new AssertionError("succeeded")))
+                .onErrorResume(RedisLockException.class,
+                        failure -> Mono.just(failure.getMessage().contains(message)))));
+    }
+
+    static String freshKey() {
+        return "app:" + UUID.randomUUID();
+    }
+}

@@ -1,0 +1,158 @@
+package io.redislock.reactor.topology;
+
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.protocol.CommandType;
+import io.redislock.LockState;
+import io.redislock.LockUnavailableException;
+import io.redislock.internal.protocol.LockKey;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.lettuce.LettuceLockStore;
+import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.Endpoint;
+import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.FaultProxy;
+import io.redislock.testsupport.RedisCluster;
+import io.redislock.testsupport.RedisNode;
+import io.redislock.testsupport.ReplicatedRedis;
+import io.redislock.testsupport.Sentinels;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import reactor.core.Disposable;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+
+import static io.redislock.reactor.topology.Replicas.ONE;
+import static io.redislock.reactor.topology.Replicas.TWO;
+import static io.redislock.reactor.topology.Replicas.awaitBlockedWait;
+import static io.redislock.reactor.topology.Replicas.awaitFailure;
+import static io.redislock.reactor.topology.Replicas.freshKey;
+import static io.redislock.reactor.topology.Replicas.get;
+import static org.assertj.core.api.Assertions.assertThat;
+
+/** Replicas count only if they follow the server that has granted the lock. */
+class ReplicasTopologyTest {
+
+    @RegisterExtension
+    final Deployment deployment = new Deployment();
+
+    @Test
+    void replicasOfAnotherPrimaryDoNotCount() {
+        ReplicatedRedis other = deployment.own(ReplicatedRedis.start(1));
+        EmbeddedRedis stale = deployment.own(EmbeddedRedis.start());
+        RedisClient client = deployment.own(RedisClient.create());
+        Connections granting = Connections.toPrimary(client.connect(RedisURI.create(stale.uri())), Mono.never());
+        Connections elsewhere = Connections.toPrimary(
+                new Endpoint(client, RedisURI.create(other.primary().uri())).tryPrimary("unused"), client.getOptions());
+        deployment.own((AutoCloseable) () -> get(granting.close()));
+        LockKey key = LockKey.of("", "key");
+
+        Answer<?> taken = get(new LettuceLockStore(granting).take(key, "value", ONE.expiry(), Await.PATIENCE));
+
+        LockStore store = new LettuceLockStore(elsewhere);
+        awaitFailure("a second connection reached another server",
+                () -> store.replicated(key, taken, 1, Duration.ofMillis(300))
+                        .onErrorMap(failure -> Unavailable.unavailable(key, failure)));
+    }
+
+    @Test
+    void clusterWaitsForTheReplicaOfEachMasterWhileSlotsMove() {
+        RedisCluster cluster = deployment.own(RedisCluster.start(2, 1, "cluster-node-timeout 60000"));
+        cluster.nodes().forEach(node -> deployment.run(node, CommandType.ACL, "SETUSER locks on >secret ~app:* +@all"));
+        ReactiveRedisLocks locks = deployment.clusterLocks(Deployment.as("locks", cluster.uris().get(0)));
+        get(Flux.range(0, 10).flatMap(i -> Flux.just("app:" + i, "app:{" + i + "}", "app:}" + i, "app:{}" + i))
+                .concatMap(key -> locks.withLock(key, ONE, Mono::just)).then());
+        String key = "app:{moving}";
+        RedisLock held = get(locks.acquire(key, ONE));
+        EmbeddedRedis source = cluster.masterOf(key);
+        EmbeddedRedis target = Deployment.otherMaster(cluster, key);
+
+        cluster.beginMove(key, target);
+        assertWaitsAt(cluster, source, held.extend(ONE.expiry()));
+        assertWaitsAt(cluster, target, locks.acquire(key + ":asked", ONE).hasElement());
+        cluster.moveKeys(key, target);
+        assertWaitsAt(cluster, target, held.extend(ONE.expiry()));
+        cluster.endMove(key, target);
+        assertWaitsAt(cluster, target, held.extend(ONE.expiry()));
+    }
+
+    @Test
+    @Tag("thorough")
+    void masterWithoutSlotsAcknowledgesWhatItImports() {
+        RedisCluster cluster = deployment.own(RedisCluster.start(2, 0, "cluster-node-timeout 60000"));
+        ReactiveRedisLocks locks = deployment.locks(cluster);
+        EmbeddedRedis target = cluster.addShard(1);
+
+        cluster.beginMove("key", target);
+
+        assertWaitsAt(cluster, target, locks.acquire("key", ONE).hasElement());
+    }
+
+    @Test
+    @Tag("thorough")
+    void lockSurvivesAFailoverOfACluster() {
+        RedisCluster cluster = deployment.own(RedisCluster.start(3, 1));
+        RedisLock held = get(deployment.locks(cluster).acquire("key", ONE));
+
+        cluster.failover(cluster.masterOf("key"));
+
+        assertExtends(held);
+    }
+
+    @Test
+    @Tag("thorough")
+    void lockSurvivesAFailoverBySentinels() {
+        ReplicatedRedis servers = deployment.own(ReplicatedRedis.start(2));
+        Sentinels sentinels = deployment.own(Sentinels.watch(servers));
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(sentinels.uri()));
+        RedisNode old = servers.primary();
+        RedisLock held = get(locks.acquire("key", TWO));
+
+        sentinels.alert();
+        old.kill();
+
+        assertThat(deployment.at(sentinels.primaryOtherThan(old)).exists("key")).isOne();
+        awaitFailure("only 1 of 2", () -> locks.acquire(freshKey(), TWO.commandTimeout(Duration.ofSeconds(1))));
+        old.restart();
+        assertExtends(held);
+    }
+
+    @Test
+    @Tag("thorough")
+    void replicaThatLagsAcknowledgesWhileOthersWrite() {
+        EmbeddedRedis primary = deployment.own(EmbeddedRedis.start("repl-diskless-sync-delay 0"));
+        FaultProxy link = deployment.own(FaultProxy.to(primary));
+        deployment.own(EmbeddedRedis.start("replicaof " + link.host() + " " + link.port()));
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(primary.uri()));
+        get(locks.acquire("in sync", ONE));
+        Disposable writes = locks.withLock("other", lock -> Mono.delay(Duration.ofMillis(10))).repeat().subscribe();
+        deployment.own((AutoCloseable) writes::dispose);
+
+        link.delayReplies(Duration.ofMillis(1500));
+
+        assertThat(get(locks.acquire("key", ONE)).state()).isEqualTo(LockState.HELD);
+    }
+
+    private static void assertExtends(RedisLock lock) {
+        Await.until("the lock is extended",
+                () -> get(lock.extend(ONE.expiry()).onErrorReturn(LockUnavailableException.class, false)));
+    }
+
+    private void assertWaitsAt(RedisCluster cluster, EmbeddedRedis master, Mono<Boolean> call) {
+        EmbeddedRedis replica = cluster.replicaOf(master);
+        replica.pause();
+        CompletableFuture<Boolean> result = call.toFuture();
+        awaitBlockedWait(deployment.at(master));
+        assertThat(result).isNotDone();
+        replica.resume();
+        assertThat(get(result)).isTrue();
+    }
+}
