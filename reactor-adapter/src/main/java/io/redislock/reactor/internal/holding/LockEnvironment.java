@@ -11,7 +11,6 @@ import java.time.Duration;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.CoreSubscriber;
-import reactor.core.publisher.Hooks;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 
@@ -43,8 +42,7 @@ public record LockEnvironment(LockStore store, OwnerTokens tokens, LeaseClock cl
      * one's context says, so that the command belongs to the right trace.
      */
     public static <T> void send(Mono<T> command, CoreSubscriber<T> subscriber) {
-        (Hooks.isAutomaticContextPropagationEnabled() ? command.contextWrite(same -> same) : command)
-                .subscribe(subscriber);
+        command.contextWrite(same -> same).subscribe(subscriber);
     }
 
     /**
