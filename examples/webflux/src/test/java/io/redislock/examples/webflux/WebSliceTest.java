@@ -3,8 +3,10 @@ package io.redislock.examples.webflux;
 import java.time.Duration;
 
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
 import io.redislock.spring.boot.Locked;
 import io.redislock.test.InMemoryLocks;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.beans.factory.annotation.Autowired;
@@ -23,7 +25,7 @@ import reactor.core.publisher.Mono;
 class WebSliceTest {
 
     @ParameterizedTest
-    @ValueSource(strings = {"/annotated", "/programmatic"})
+    @ValueSource(strings = {"/annotated", "/programmatic", "/keys", "/read"})
     void busyLockIsAConflict(String path, @Autowired InMemoryLocks locks, @Autowired WebTestClient client) {
         WebTestClient patient = client.mutate().responseTimeout(Duration.ofMinutes(1)).build();
         locks.makeBusy("stock");
@@ -33,6 +35,12 @@ class WebSliceTest {
 
         locks.makeFree("stock");
         patient.post().uri(path).exchange().expectStatus().isOk();
+    }
+
+    @Test
+    void permitIsGranted(@Autowired WebTestClient client) {
+        client.mutate().responseTimeout(Duration.ofMinutes(1)).build()
+                .post().uri("/permit").exchange().expectBody(String.class).isEqualTo("export");
     }
 
     @RestController
@@ -48,6 +56,24 @@ class WebSliceTest {
         @Locked(value = "'stock'", waitAtMost = "0s")
         Mono<String> annotated() {
             return Mono.just("done");
+        }
+
+        @PostMapping("/keys")
+        @Locked(keys = {"'cart'", "'stock'"}, waitAtMost = "0s")
+        Mono<String> keys() {
+            return locks.withLock("stock", locks.defaults().reentrant(), lock -> Mono.just("done"));
+        }
+
+        @PostMapping("/read")
+        @Locked(value = "'stock'", readLock = true, waitAtMost = "0s")
+        Mono<String> read() {
+            return Mono.just("done");
+        }
+
+        @PostMapping("/permit")
+        @Locked(value = "'export'", permits = 2)
+        Mono<String> permit() {
+            return RedisLock.current().map(RedisLock::key);
         }
 
         @PostMapping("/programmatic")
