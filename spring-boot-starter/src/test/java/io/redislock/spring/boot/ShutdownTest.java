@@ -8,6 +8,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 
+import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisServer;
 import org.junit.jupiter.api.Test;
@@ -50,6 +51,21 @@ class ShutdownTest {
                 .run(context -> assertThat(job.started).succeedsWithin(Await.PATIENCE));
 
         assertThat(job.outcome).succeedsWithin(Await.PATIENCE).isEqualTo(outcome);
+    }
+
+    @Test
+    void leaderDoesNotUseUpTheDrainTimeout() {
+        Contexts.on(RedisServer.shared()).withPropertyValues(prefix, "redislock.drain-timeout=1m").run(context -> {
+            CompletableFuture<Boolean> elected = new CompletableFuture<>();
+            Mono<Void> candidacy = context.getBean(ReactiveRedisLocks.class)
+                    .whileLeader("leader", lock -> Mono.never().doFirst(() -> elected.complete(true))).then();
+            CompletableFuture<Void> leaderAndFollower = Mono.when(candidacy, candidacy).toFuture();
+            assertThat(elected).succeedsWithin(Await.PATIENCE);
+
+            assertThat(CompletableFuture.runAsync(context::close)).succeedsWithin(Await.PATIENCE);
+
+            assertThat(leaderAndFollower).succeedsWithin(Await.PATIENCE);
+        });
     }
 
     @Test

@@ -12,7 +12,6 @@ import io.redislock.reactor.internal.operator.Backoff;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.work.GuardedWork;
 import io.redislock.reactor.internal.work.WorkScope;
-import java.time.Duration;
 import java.util.Objects;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -35,9 +34,6 @@ public final class Candidacy {
 
     private static final Logger LOG = Loggers.getLogger(RedisLock.class);
 
-    /** Still countable in nanoseconds. */
-    private static final Duration FOREVER = Duration.ofDays(36_500);
-
     private final ReactiveRedisLocks locks;
     private final String key;
     private final LockOptions options;
@@ -50,7 +46,8 @@ public final class Candidacy {
         }
         this.locks = locks;
         this.key = key;
-        this.options = options.autoRenew(FOREVER).waitAtMost(FOREVER).retry(Long.MAX_VALUE, options.retryDelay());
+        this.options = options.autoRenew(GuardedWork.FOREVER).waitAtMost(GuardedWork.FOREVER)
+                .retry(Long.MAX_VALUE, options.retryDelay());
         Mono<RedisLock> asGiven = locks.acquireOrFail(key, this.options);
         this.acquisition = options.isFenced() ? asGiven : fencedOr(asGiven);
     }

@@ -1,6 +1,8 @@
 package io.redislock.reactor.internal.holding;
 
+import io.redislock.LockOptions;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.work.GuardedWork;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
 import reactor.core.publisher.Mono;
@@ -31,14 +33,23 @@ public final class Closing {
     }
 
     /** A lease is in use. Draining and closing wait for it, until {@link #leaseEnded}. */
-    void leaseBegun() {
+    void leaseBegun(LockOptions options) {
         begin();
-        leases.up();
+        if (isDrained(options)) {
+            leases.up();
+        }
     }
 
-    void leaseEnded() {
-        leases.down();
+    void leaseEnded(LockOptions options) {
+        if (isDrained(options)) {
+            leases.down();
+        }
         end();
+    }
+
+    /** A leader would always use up the drain timeout. */
+    private static boolean isDrained(LockOptions options) {
+        return !GuardedWork.FOREVER.equals(options.maxHold().orElse(null));
     }
 
     /** Runs something when a command without an answer is over. Closing waits for it if the command may have run. */

@@ -91,7 +91,7 @@ public final class HeldLease extends Deadline {
         this.startNanos = environment.clock().nanoTime();
         this.keyEndNanos = startNanos + options().expiry().toNanos();
         this.lease = new Lease(environment.clock(), validity, this::onLoss);
-        environment.closing().leaseBegun();
+        environment.closing().leaseBegun(options());
     }
 
     /** The replicas have it, and the holder's time begins. Returns false when it was lost before. */
@@ -373,7 +373,7 @@ public final class HeldLease extends Deadline {
             }
             inUse = false;
         }
-        environment.closing().leaseEnded();
+        environment.closing().leaseEnded(options());
     }
 
     /** The handle was dropped without a release. */

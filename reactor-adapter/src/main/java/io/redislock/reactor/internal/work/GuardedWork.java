@@ -5,6 +5,7 @@ import io.redislock.LockOptions;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.LockCallable;
 import io.redislock.reactor.RedisLock;
+import java.time.Duration;
 import java.util.Objects;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -27,6 +28,9 @@ import reactor.util.Loggers;
  * </pre>
  */
 public final class GuardedWork {
+
+    /** The maximum hold of work that is not expected to end, that of a leader. Still countable in nanoseconds. */
+    public static final Duration FOREVER = Duration.ofDays(36_500);
 
     private static final Logger LOG = Loggers.getLogger(RedisLock.class);
 
