@@ -14,7 +14,7 @@ final class WindowSize {
     static final int LARGEST = 16_384;
     private static final double LARGEST_STEP = 4;
     /** What a full window may add to the latency of renewals and releases. */
-    private static final long DELAY_NANOS = Duration.ofMillis(250).toNanos();
+    private static final long DELAY_NANOS = Duration.ofMillis(80).toNanos();
     private static final long REVIEW_NANOS = Duration.ofSeconds(1).toNanos();
 
     private int limit = INITIAL;
