@@ -2,6 +2,7 @@ package bank
 
 import io.redislock.LockOptions
 import io.redislock.test.InMemoryLocks
+import java.time.Duration
 import org.junit.jupiter.api.Test
 import org.springframework.beans.factory.annotation.Autowired
 import org.springframework.boot.test.context.TestConfiguration
@@ -10,7 +11,6 @@ import org.springframework.context.annotation.Bean
 import org.springframework.context.annotation.Import
 import org.springframework.test.context.bean.override.mockito.MockitoBean
 import org.springframework.test.web.reactive.server.WebTestClient
-import java.time.Duration
 
 @WebFluxTest(TransferController::class)
 @Import(Accounts::class)
