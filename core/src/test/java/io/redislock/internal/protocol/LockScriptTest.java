@@ -25,12 +25,12 @@ class LockScriptTest {
 
     /** What each script may send, in the order of its text. */
     private static final Map<LockScript, List<String>> COMMANDS = Map.of(
-            LockScript.ACQUIRE, List.of("GET", "SET", "PTTL", "PTTL", "PEXPIRE", "PTTL"),
+            LockScript.ACQUIRE, List.of("GET", "PTTL", "SET", "PTTL", "PTTL", "PEXPIRE", "PTTL"),
             LockScript.TAKE, List.of("SET", "GET"),
             LockScript.RELEASE, List.of("GET", "DEL"),
             LockScript.EXTEND, List.of("GET", "PEXPIRE", "PTTL"),
             LockScript.PROLONG, List.of("GET", "PTTL", "PEXPIRE", "PTTL"),
-            LockScript.ACQUIRE_FENCED, List.of("GET", "PTTL", "GET", "TIME", "PTTL", "SET", "SET", "PTTL",
+            LockScript.ACQUIRE_FENCED, List.of("GET", "PTTL", "PTTL", "GET", "TIME", "PTTL", "SET", "SET", "PTTL",
                     "PEXPIRE", "PTTL", "PEXPIRE"),
             LockScript.PROLONG_FENCED, List.of("GET", "PTTL", "PEXPIRE", "PTTL", "GET", "SET", "PTTL",
                     "PEXPIRE"),

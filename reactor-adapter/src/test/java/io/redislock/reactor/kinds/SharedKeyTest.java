@@ -4,6 +4,7 @@ import io.lettuce.core.ClientOptions;
 import io.lettuce.core.RedisClient;
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
+import io.redislock.internal.protocol.Sharing;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.LocksFixture;
@@ -21,6 +22,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
@@ -77,6 +79,17 @@ class SharedKeyTest {
         release(live);
 
         release(acquire(there, WRITE));
+    }
+
+    /** The mark ends at two hours and has one left, so the key's clock stands at one hour. */
+    @ParameterizedTest
+    @CsvSource({"59, false, true", "59, true, true", "90, false, false", "90, true, false"})
+    void markDoesNotKeepAnExpiredReaderAlive(int readersLastMinute, boolean fenced, boolean free) {
+        FIXTURE.put(key, "%s %014d:%s %014d:%s".formatted(Sharing.READERS.header(), readersLastMinute * 60_000,
+                "r".repeat(32), 120 * 60_000, Sharing.WAITING_WRITER), Duration.ofHours(1));
+
+        assertThat(FIXTURE.locks().acquire(key, (fenced ? WRITE.fenced() : WRITE).noWait())
+                .flatMap(RedisLock::release).hasElement().block(Await.PATIENCE)).isEqualTo(free);
     }
 
     @Test
