@@ -114,6 +114,33 @@ class SharedKindsTest {
     }
 
     @Test
+    void lockThatArrivesWithTheFirstPermitFailsAndDelaysNobody() {
+        List<CompletableFuture<RedisLock>> calls = Stream.of(WRITE.permits(2), WRITE, WRITE.permits(2))
+                .map(options -> virtual.locks.acquire(KEY, options).toFuture()).toList();
+        virtual.pass(MOMENT);
+
+        assertThat(calls.get(1)).failsWithin(Duration.ZERO).withThrowableThat()
+                .withCauseInstanceOf(IllegalStateException.class);
+        release(List.of(calls.get(0), calls.get(2)));
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {8, 12, 16, 20})
+    void writerFollowsSoonAfterTheLastOfManyReaders(int count) {
+        List<CompletableFuture<RedisLock>> readers = acquire(count, READ);
+        CompletableFuture<RedisLock> writer = virtual.locksWith(WRITE).acquire(KEY).toFuture();
+
+        for (CompletableFuture<RedisLock> reader : readers) {
+            virtual.pass(Duration.ofMillis(10));
+            reader.join().release().subscribe();
+            virtual.store.push(KEY);
+        }
+        virtual.pass(Duration.ofMillis(20));
+
+        release(List.of(writer));
+    }
+
+    @Test
     void deletedKeyIsLostForAllHolders() {
         List<CompletableFuture<RedisLock>> readers = acquire(5, READ);
 

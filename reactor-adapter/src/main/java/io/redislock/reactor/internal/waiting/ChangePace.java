@@ -8,7 +8,7 @@ import java.time.Duration;
  * <p>The server reports only that the key has changed. When the holders change, an attempt every few milliseconds is
  * worthwhile. When an attempt finds the same holder again, the gap doubles: a server whose table of watched keys
  * overflows reports changes that did not happen. So there are few attempts within one delay of a schedule, whatever the
- * server reports.
+ * server reports. On a shared key the gap grows slowly, because the release of one holder among several looks the same.
  */
 final class ChangePace {
 
@@ -18,6 +18,8 @@ final class ChangePace {
     private static final long LONGEST_GAP_AT_MOST_NANOS = Duration.ofSeconds(1).toNanos();
     /** Ends of a lease that differ by no more are the same: PTTL counts whole milliseconds. */
     private static final long SAME_END_NANOS = Duration.ofMillis(2).toNanos();
+    /** On a shared key the gap grows by this part of itself, and so stays about this part of the time waited. */
+    private static final int SHARED_PART = 16;
 
     private final long longestGapNanos;
     private boolean seenBusy;
@@ -41,13 +43,15 @@ final class ChangePace {
      *
      * @param holderEndNanos when the holder's lease ends; {@link LockTable#NEVER} when it has no end
      * @param afterChange whether the attempt was made because of a change
+     * @param shared whether the key may have several holders
      */
-    void busy(long nowNanos, long holderEndNanos, boolean afterChange) {
+    void busy(long nowNanos, long holderEndNanos, boolean afterChange, boolean shared) {
         boolean another = !seenBusy || Math.abs(endNanos - holderEndNanos) > SAME_END_NANOS;
         if (another) {
             gapNanos = afterChange ? SHORTEST_GAP_NANOS : 0;
         } else if (afterChange) {
-            gapNanos = Math.max(SHORTEST_GAP_NANOS, Math.min(longestGapNanos, 2 * gapNanos));
+            long growth = shared ? gapNanos / SHARED_PART : gapNanos;
+            gapNanos = Math.max(SHORTEST_GAP_NANOS, Math.min(longestGapNanos, gapNanos + growth));
         }
         seenBusy = true;
         endNanos = holderEndNanos;

@@ -414,16 +414,8 @@ final class LockEntry {
         if (first != null && !first.sharing().isShared() && holders.areReaders()) {
             noteReaders(first, true);
         }
-        if (mark == null) {
-            return;
-        }
-        if (first == null || first.sharing().isShared()) {
-            mark.remove(steps);
+        if (mark != null && !mark.follow(first, turn, now, steps)) {
             mark = null;
-        } else if (turn.isBehind() && turn.mustWait(now)) {
-            mark.remove(steps); // those ahead may be readers
-        } else if (mark.isSet() || first.hasWaited() && !turn.mustWait(now)) {
-            mark.keep(now, steps);
         }
     }
 
@@ -579,7 +571,8 @@ final class LockEntry {
                 turn.lostRace(table.queues(), asked, now, steps);
             }
         }
-        wakeUps().busy(now, holderRemaining, held, asked.options().retryDelay());
+        boolean shared = asked.sharing().isShared() || mark != null;
+        wakeUps().busy(now, holderRemaining, held, asked.options().retryDelay(), shared);
         if (waiters.contains(asked) && !waiters.isAwaiting(asked)) {
             steps.then(asked.busy(true)); // the attempt was an additional one, and its schedule goes on
         }
@@ -609,6 +602,10 @@ final class LockEntry {
 
     /** An attempt by the waiter's own schedule was busy, or was not worth sending. */
     private void fruitless(Waiter waiter, long now) {
+        if (holders.areIncompatibleWith(waiter)) {
+            end(waiter, waiter.otherKind()); // it joined before they had the key
+            return;
+        }
         boolean waits = waiter.mayWait(now);
         steps.then(waiter.busy(waits));
         if (!waits) {

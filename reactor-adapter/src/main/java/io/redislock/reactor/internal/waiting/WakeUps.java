@@ -93,14 +93,15 @@ final class WakeUps {
      * @param holderRemaining what is left of the holder's lease; {@code null} when it has no end
      * @param heldHere whether the holder is in this process, which then knows when the lease ends
      * @param retryDelay that of the waiter that the attempt was made for
+     * @param shared whether the key may have several holders
      */
-    void busy(long now, @Nullable Duration holderRemaining, boolean heldHere, Duration retryDelay) {
+    void busy(long now, @Nullable Duration holderRemaining, boolean heldHere, Duration retryDelay, boolean shared) {
         roundTripNanos = now - askedNanos;
         holderEndNanos = holderRemaining == null ? LockTable.NEVER : LockTable.after(now, holderRemaining);
         if (pace == null) {
             pace = new ChangePace(retryDelay);
         }
-        pace.busy(now, holderEndNanos, askedFor == Reason.CHANGE);
+        pace.busy(now, holderEndNanos, askedFor == Reason.CHANGE, shared);
         if (fairness != null && !heldHere && askedFor == Reason.PAUSE_IS_OVER) {
             fairness.pauseWasUsed();
         }

@@ -5,6 +5,7 @@ import io.redislock.internal.protocol.Sharing;
 import io.redislock.reactor.internal.holding.LockEnvironment;
 import io.redislock.reactor.internal.operator.Steps;
 import java.time.Duration;
+import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 
@@ -34,23 +35,37 @@ final class WriterMark {
         this.onWritten = onWritten;
     }
 
-    /** When {@link #keep} is due again. */
+    /** When {@link #follow} is due again. */
     long renewalNanos() {
         return renewalNanos;
     }
 
-    boolean isSet() {
+    /** Sets, renews or removes the mark as the first waiter needs it. Returns false when that is no writer. */
+    boolean follow(@Nullable Waiter first, Turn turn, long now, Steps steps) {
+        if (first == null || first.sharing().isShared()) {
+            remove(steps);
+            return false;
+        }
+        if (turn.isBehind() && turn.mustWait(now)) {
+            remove(steps); // those ahead may be readers
+        } else if (isSet() || first.hasWaited() && !turn.mustWait(now)) {
+            keep(now, steps);
+        }
+        return true;
+    }
+
+    private boolean isSet() {
         return renewalNanos != LockTable.NEVER;
     }
 
-    void keep(long now, Steps steps) {
+    private void keep(long now, Steps steps) {
         if (!isSet() || now >= renewalNanos) {
             renewalNanos = LockTable.after(now, RENEWAL);
             steps.send(() -> send(environment.store().take(key, Sharing.WAITING_WRITER, LIFE, LIFE)));
         }
     }
 
-    void remove(Steps steps) {
+    private void remove(Steps steps) {
         if (isSet()) {
             renewalNanos = LockTable.NEVER;
             steps.send(() -> send(environment.store().release(key, Sharing.WAITING_WRITER, LIFE)));
