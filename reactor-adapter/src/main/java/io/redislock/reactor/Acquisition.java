@@ -28,7 +28,7 @@ record Acquisition(LockEnvironment environment, LockOptions options, Waiter wait
         return Mono.deferContextual(context -> {
             WorkScope enclosing = WorkScope.around(context);
             RedisLock share = enclosing == null ? null : new NestedCall(environment, waiter.key(), options)
-                    .join(enclosing, WorkScope.ofAcquisition(context) != null);
+                    .join(enclosing, WorkScope.ofAcquisition(context));
             return share == null ? ownLease() : Mono.just(share);
         });
     }

@@ -11,6 +11,7 @@ import io.redislock.reactor.internal.holding.Release;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.work.Grant;
 import io.redislock.reactor.internal.work.WorkEnd;
+import io.redislock.reactor.internal.work.WorkScope;
 import java.lang.ref.Reference;
 import java.time.Duration;
 import java.util.Objects;
@@ -29,11 +30,18 @@ final class LockHandle implements Grant {
             AtomicReferenceFieldUpdater.newUpdater(LockHandle.class, Share.class, "share");
 
     private final HeldLease held;
+    /** The nested work that this handle has joined the lease for. */
+    private final @Nullable WorkScope joinedWork;
     /** Set by the first nested call that joins, or by the release if that comes first. */
     private volatile @Nullable Share share;
 
     LockHandle(HeldLease held) {
+        this(held, null);
+    }
+
+    private LockHandle(HeldLease held, @Nullable WorkScope joinedWork) {
         this.held = held;
+        this.joinedWork = joinedWork;
     }
 
     @Override
@@ -62,13 +70,21 @@ final class LockHandle implements Grant {
     }
 
     @Override
-    public @Nullable Grant join(boolean forWork) {
+    public boolean isIssuerClosed() {
+        return held.environment().closing().isClosed();
+    }
+
+    @Override
+    public @Nullable Grant join(@Nullable WorkScope work) {
         Share own = share;
-        Share joined = (own == null ? shareOr(Share.first(this)) : own).join(forWork);
+        Share joined = (own == null ? shareOr(Share.first(this)) : own).join(work != null);
         if (joined == null) {
             return null;
         }
-        LockHandle handle = new LockHandle(held);
+        if (work != null) {
+            held.workJoined(work);
+        }
+        LockHandle handle = new LockHandle(held, work);
         handle.share = joined;
         return handle;
     }
@@ -132,6 +148,9 @@ final class LockHandle implements Grant {
         Share own = shareOr(Share.NEVER_JOINED);
         if (own == Share.NEVER_JOINED) {
             return held.release(context);
+        }
+        if (joinedWork != null) {
+            held.workLeft(joinedWork);
         }
         if (!own.end(held.lease().isHeld())) {
             return answered(own.hasLeft() ? Release.Outcome.DELETED : Release.Outcome.UNANSWERED);

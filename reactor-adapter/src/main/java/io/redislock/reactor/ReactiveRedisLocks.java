@@ -504,8 +504,8 @@ public interface ReactiveRedisLocks {
      * permissions of the Redis user rule that out. With {@link LockOptions#fenced()} no term begins without one.
      *
      * <p>Emits what the work of each term emits. Completes when the work completes or the locks are closed. Fails with
-     * the work's error, which includes errors of other locks inside it. Cancelling ends the wait, or cancels the work.
-     * Each of these ends the candidacy and releases the lock.
+     * the work's error, which includes errors of other locks inside it unless the term was lost with them. Cancelling
+     * ends the wait, or cancels the work. Each of these ends the candidacy and releases the lock.
      *
      * @param <T> the type of what the work emits
      * @param key the key that the candidates compete for

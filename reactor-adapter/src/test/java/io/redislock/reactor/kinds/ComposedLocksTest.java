@@ -9,6 +9,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -51,6 +52,23 @@ class ComposedLocksTest {
         }, 12).blockLast(PATIENCE);
 
         assertThat(updates).containsOnly(40);
+        awaitNoKeys();
+    }
+
+    /** Work that ends on the event loop may hand its leases to the next caller without a release. */
+    @Test
+    void callersThatHandKeysOnExcludeEachOther() {
+        AtomicInteger updates = new AtomicInteger();
+        String common = keys.get(1);
+        Mono<String> update = locks.withLock(common, JOIN, lock -> {
+            int read = updates.get();
+            return locks.query(common).single().doOnNext(owner -> updates.set(read + 1));
+        });
+
+        Flux.range(0, 100).flatMap(i -> locks.withLocks(keys.subList(i % 2, i % 2 + 2), WAITING, held -> update), 8)
+                .blockLast(PATIENCE);
+
+        assertThat(updates).hasValue(100);
         awaitNoKeys();
     }
 

@@ -177,6 +177,23 @@ class ReentrantTest {
     }
 
     @Test
+    void closingWaitsForInnerWorkThatOutlivesTheOuter() {
+        List<ContextView> inner = new ArrayList<>();
+        Mono<Void> job = locks.withLock("k", JOIN, lock -> Mono.create(sink -> inner.add(sink.contextView())));
+        locks.withLock("k", outer -> Mono.deferContextual(context -> Mono.just(job.contextWrite(context).toFuture())))
+                .block(PATIENCE);
+        Disposable stillRunning = WorkScope.current(inner.get(0)).hold();
+
+        CompletableFuture<Void> closed = locks.close().toFuture();
+        assertThat(virtual.store.value("k")).isPresent();
+        assertThat(closed).isNotDone();
+        stillRunning.dispose();
+
+        assertThat(virtual.store.value("k")).isEmpty();
+        assertThat(closed).isCompleted();
+    }
+
+    @Test
     void withoutTheOptionANestedCallWaitsAndSaysSoAtOnce() {
         try (LoggedLines log = new LoggedLines()) {
             CompletableFuture<RedisLock> result = locks.withLock("k", outer ->

@@ -4,6 +4,7 @@ import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
+import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.work.WorkScope;
@@ -20,6 +21,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.Disposable;
@@ -72,6 +74,70 @@ class WhileLeaderTest {
 
         assertThat(running).hasValue(1);
         assertThat(terms.get(1).fencingToken().orElseThrow()).isGreaterThan(terms.get(0).fencingToken().orElseThrow());
+    }
+
+    @Test
+    void joinedWorkHasTheTokenOfItsTermAndSharesItsLoss() {
+        locks.whileLeader("k", term -> locks.withLock("k", OPTIONS.reentrant(),
+                inner -> Mono.create(sink -> terms.add(inner)))).subscribe();
+        virtual.pass(Duration.ofHours(2));
+
+        virtual.store.delete("k");
+        virtual.pass(MINUTE);
+
+        assertThat(terms).extracting(RedisLock::isAcquired).containsExactly(false, true);
+        assertThat(terms).allMatch(inner -> inner.fencingToken().isPresent());
+    }
+
+    @Test
+    void standsAgainWhenALockOfTheWorkNoticesACommonLossFirst() {
+        CompletableFuture<Void> candidacy = standAround("job");
+
+        virtual.store.delete("job");
+        virtual.store.delete("k");
+        virtual.pass(MINUTE);
+
+        assertThat(candidacy).isNotDone();
+        assertThat(terms).extracting(RedisLock::isAcquired).containsExactly(false, true);
+    }
+
+    /** Closing reaches one of these keys before the leader's, and the other after it. */
+    @ParameterizedTest
+    @CsvSource({"j, false", "j, true", "l, false", "l, true"})
+    void closingCompletesALeaderThatHoldsOrAwaitsAnotherLock(String key, boolean busy) {
+        if (busy) {
+            virtual.store.put(key, "other", null);
+        }
+        CompletableFuture<Void> candidacy = standAround(key);
+
+        locks.close().subscribe();
+
+        assertThat(candidacy).isCompleted();
+    }
+
+    @Test
+    void lastTokenIsKeptWhileLeadingAndForTheUsualTimeAfterwards() {
+        String lastToken = LockKey.of("", "k").companion();
+        CompletableFuture<Void> leader = stand(OPTIONS.expiry(Duration.ofHours(1)));
+        virtual.pass(Duration.ofDays(2));
+        assertThat(virtual.store.value(lastToken)).isPresent();
+
+        leader.cancel(true);
+        virtual.pass(Duration.ofHours(25));
+
+        assertThat(virtual.store.value(lastToken)).isEmpty();
+    }
+
+    @Test
+    void workThatMayRenewForACenturyIsNoLeaderAndIsDrained() {
+        ReactiveRedisLocks draining = virtual.configured(builder -> builder.drainTimeout(MINUTE));
+        CompletableFuture<Long> work = draining.withLock("k", OPTIONS.autoRenew(Duration.ofDays(365 * 100)),
+                lock -> Mono.delay(Duration.ofSeconds(1))).toFuture();
+
+        draining.close().subscribe();
+        virtual.pass(MINUTE);
+
+        assertThat(work).isCompleted();
     }
 
     @Test
@@ -170,6 +236,11 @@ class WhileLeaderTest {
         assertThatIllegalArgumentException().isThrownBy(() -> locks.whileLeader("k", OPTIONS.readLock(), Mono::just));
         StepVerifier.create(locks.withLockMany("k", OPTIONS.readLock(), read -> locks.whileLeader("k", Mono::just)))
                 .expectError(IllegalStateException.class).verify(PATIENCE);
+    }
+
+    private CompletableFuture<Void> standAround(String innerKey) {
+        return locks.whileLeader("k", term -> locks.withLock(innerKey, OPTIONS.expiry(Duration.ofSeconds(3)),
+                inner -> Mono.create(sink -> terms.add(term)))).then().toFuture();
     }
 
     private CompletableFuture<Void> stand(LockOptions options) {

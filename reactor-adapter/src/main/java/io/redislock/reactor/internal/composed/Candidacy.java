@@ -1,6 +1,5 @@
 package io.redislock.reactor.internal.composed;
 
-import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
@@ -10,6 +9,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.operator.Backoff;
 import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.work.Grant;
 import io.redislock.reactor.internal.work.GuardedWork;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.util.Objects;
@@ -61,6 +61,7 @@ public final class Candidacy {
                 .onErrorResume(IllegalArgumentException.class, unsupported -> unfenced);
     }
 
+    /** The store adds this code to denials inside a script, which Redis words differently in each version. */
     private boolean isDenied(Throwable failure) {
         return isUnavailable(failure, "NOPERM");
     }
@@ -94,6 +95,7 @@ public final class Candidacy {
         private final long failedElections;
         private volatile @Nullable WorkScope scope;
         private volatile @Nullable RedisLock lock;
+        private volatile @Nullable Grant grant;
 
         private Term(Mono<Long> due, long failedElections) {
             this.due = due;
@@ -105,7 +107,13 @@ public final class Candidacy {
             return Mono.deferContextual(context -> {
                 scope = WorkScope.ofAcquisition(context);
                 return due.flatMap(now -> acquisition); // not then(), which drops a value on a cancel
-            }).doOnNext(won -> lock = won).doOnError(this::logOutage);
+            }).doOnNext(this::onElected).doOnError(this::logOutage);
+        }
+
+        private void onElected(RedisLock won) {
+            WorkScope work = scope;
+            grant = work == null ? null : work.lastGrant();
+            lock = won;
         }
 
         private void logOutage(Throwable failure) {
@@ -120,13 +128,19 @@ public final class Candidacy {
             if (won == null) {
                 return failure instanceof LockUnavailableException || failure instanceof LockNotAcquiredException;
             }
-            return failure instanceof LockLostException lost && lost.key().equals(won.key()) && won.loss().isPresent();
+            // A restart of Redis, or closing, hits the locks inside the work too, and one of those may notice first.
+            return (failure instanceof LockLostException || failure instanceof LockUnavailableException)
+                    && (won.loss().isPresent() || isIssuerClosed());
         }
 
         /** Whether it was lost because the locks were closed, so that no term follows. */
         public boolean isClosed(Throwable failure) {
-            return isLoss(failure) && (failure instanceof LockLostException lost ? lost.reason() == LockLoss.CLOSED
-                    : isUnavailable(failure, Unavailable.CLOSED));
+            return isLoss(failure) && (lock == null ? isUnavailable(failure, Unavailable.CLOSED) : isIssuerClosed());
+        }
+
+        private boolean isIssuerClosed() {
+            Grant granted = grant;
+            return granted != null && granted.isIssuerClosed();
         }
 
         /** A loss is signalled while blocking work may still run, so the next term waits for that. */

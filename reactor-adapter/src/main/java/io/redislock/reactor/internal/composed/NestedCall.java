@@ -31,10 +31,11 @@ public record NestedCall(Object issuer, LockKey key, LockOptions options) {
     /**
      * A share of an enclosing lease; {@code null} when the call has to acquire the key itself.
      *
+     * @param work that of this call; {@code null} for a bare {@code acquire}
      * @throws IllegalStateException when the enclosing lease cannot serve this call
      * @throws LockLostException when the lease that it would join is lost
      */
-    public @Nullable RedisLock join(WorkScope enclosing, boolean forWork) {
+    public @Nullable RedisLock join(WorkScope enclosing, @Nullable WorkScope work) {
         List<Grant> grants = enclosing.grantsOf(key);
         if (!options.isReentrant()) {
             checkWait(grants);
@@ -55,7 +56,7 @@ public record NestedCall(Object issuer, LockKey key, LockOptions options) {
             if (loss != null) {
                 throw loss;
             }
-            Grant share = grant.join(forWork);
+            Grant share = grant.join(work);
             if (share != null) {
                 return share;
             }

@@ -11,8 +11,10 @@ import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
+import java.util.HashSet;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLongFieldUpdater;
@@ -61,6 +63,8 @@ public final class HeldLease extends Deadline {
     private volatile @Nullable Renewal renewal;
     /** That of the subscriber that acquired the lock, for commands without a subscriber. */
     private volatile ContextView context = Context.empty();
+    /** The work of nested calls that share this lease. Guarded by this object's monitor. */
+    private @Nullable Set<WorkScope> joinedWork;
     private volatile boolean delivered;
     private volatile boolean disarmed;
     /** Whether closing waits for it. Guarded by this object's monitor. */
@@ -360,10 +364,23 @@ public final class HeldLease extends Deadline {
         }
     }
 
+    /** Nested work shares this lease until {@link #workLeft}, possibly for longer than the work that acquired it. */
+    public synchronized void workJoined(WorkScope work) {
+        if (joinedWork == null) {
+            joinedWork = new HashSet<>();
+        }
+        joinedWork.add(work);
+    }
+
+    public synchronized void workLeft(WorkScope work) {
+        Objects.requireNonNull(joinedWork, "joined").remove(work);
+    }
+
     /** Such work releases the lock itself, once it has ended. */
-    private boolean isWorkRunning() {
+    private synchronized boolean isWorkRunning() {
         WorkScope scope = WorkScope.ofAcquisition(context);
-        return scope != null && scope.isRunning();
+        return scope != null && scope.isRunning()
+                || joinedWork != null && joinedWork.stream().anyMatch(WorkScope::isRunning);
     }
 
     private void outOfUse() {

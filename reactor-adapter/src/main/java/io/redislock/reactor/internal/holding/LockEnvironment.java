@@ -7,6 +7,7 @@ import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Deadlines;
+import io.redislock.reactor.internal.work.GuardedWork;
 import java.time.Duration;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -47,13 +48,16 @@ public record LockEnvironment(LockStore store, OwnerTokens tokens, LeaseClock cl
 
     /**
      * What the commands of a lease need for its fencing token; {@code null} if it has none. The last token is kept for
-     * at least twice the longest time that the lease may last, so that it outlives the lease.
+     * at least twice the longest time that the lease may last, so that it outlives the lease. A leader has no such
+     * limit, and relies on its renewals to keep the token.
      */
     public @Nullable Fencing fencing(LockOptions options, Duration expiry, long token) {
         if (!options.isFenced()) {
             return null;
         }
-        Duration longest = options.maxHold().filter(maxHold -> maxHold.compareTo(expiry) > 0).orElse(expiry);
+        Duration longest = options.maxHold()
+                .filter(maxHold -> maxHold.compareTo(expiry) > 0 && !maxHold.equals(GuardedWork.FOREVER))
+                .orElse(expiry);
         Duration twice = longest.multipliedBy(2);
         return new Fencing(token, twice.compareTo(fencingRetention) > 0 ? twice : fencingRetention);
     }

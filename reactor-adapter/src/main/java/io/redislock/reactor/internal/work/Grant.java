@@ -16,13 +16,16 @@ public interface Grant extends RedisLock {
     /** Identifies the locks instance. */
     Object issuer();
 
+    /** Whether that instance was closed, even if this lock was released before closing reached it. */
+    boolean isIssuerClosed();
+
     /** The lock is put to use, so {@link LockOptions#holdAtLeast} applies. */
     void onUsed();
 
     /**
      * Another share of the lease; {@code null} once this one is released.
      *
-     * @param forWork false for a bare {@code acquire}
+     * @param work that of the nested call; {@code null} for a bare {@code acquire}
      */
-    @Nullable Grant join(boolean forWork);
+    @Nullable Grant join(@Nullable WorkScope work);
 }

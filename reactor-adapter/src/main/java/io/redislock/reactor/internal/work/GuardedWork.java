@@ -29,8 +29,11 @@ import reactor.util.Loggers;
  */
 public final class GuardedWork {
 
-    /** The maximum hold of work that is not expected to end, that of a leader. Still countable in nanoseconds. */
-    public static final Duration FOREVER = Duration.ofDays(36_500);
+    /**
+     * The maximum hold that marks the lease of a leader, whose work is not expected to end. Still countable in
+     * nanoseconds, and not a round number that a caller might pass to {@link LockOptions#autoRenew}.
+     */
+    public static final Duration FOREVER = Duration.ofDays(36_500).plusMillis(7);
 
     private static final Logger LOG = Loggers.getLogger(RedisLock.class);
 

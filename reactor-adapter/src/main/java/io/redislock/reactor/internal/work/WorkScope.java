@@ -92,6 +92,12 @@ public final class WorkScope {
         grants = new Grants(grant, grants);
     }
 
+    /** The lease that was added last; {@code null} when there is none or the scope has ended. */
+    public @Nullable Grant lastGrant() {
+        Grants last = grants;
+        return last == null ? null : last.get();
+    }
+
     /** The leases on this key of this scope and the enclosing ones that still run, innermost first. */
     public List<Grant> grantsOf(LockKey key) {
         List<Grant> found = new ArrayList<>();
