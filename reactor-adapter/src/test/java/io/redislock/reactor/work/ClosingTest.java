@@ -71,7 +71,7 @@ class ClosingTest {
 
         locks.close().block(Await.PATIENCE);
 
-        isClosed("acquire", Mono.fromFuture(acquiring));
+        assertThat(failureOf(Mono.fromFuture(acquiring))).hasMessageContaining("closed");
         isClosed("withLock", Mono.fromFuture(working));
         isClosed("acquire with a bound", Mono.fromFuture(waitingLong));
         assertThat(FIXTURE.redis().get(key)).isEqualTo("another");

@@ -28,6 +28,18 @@ class DrainTest {
         virtual.close();
     }
 
+    /** Not on Redis, where a wake-up may put an attempt for the first waiter in flight at any moment. */
+    @Test
+    void firstWaiterHasAKnownOutcomeWhenClosedBetweenAttempts() {
+        virtual.store.put("busy", "another", null);
+        CompletableFuture<?> waiting = virtual.locks.acquire("busy").toFuture();
+
+        virtual.locks.close().subscribe();
+
+        assertThat(waiting).failsWithin(Duration.ZERO).withThrowableThat().havingCause()
+                .withMessageContaining("closed").hasFieldOrPropertyWithValue("outcomeUnknown", false);
+    }
+
     @Test
     void runningWorkFinishesAndGetsTheLocksItNeeds() {
         CompletableFuture<String> result = locks.withLock("a", a -> Mono.delay(Duration.ofMinutes(2))
