@@ -623,14 +623,13 @@ final class LockEntry {
 
     /**
      * Fails the waiters that shared a refused attempt. If it was for a fencing token, that alone may have been refused:
-     * waiters that want none go on, as do those that want fewer replicas.
+     * waiters that want none go on.
      */
     private void refuseOthers(Waiter asked, Throwable failure) {
         boolean onlyFenced = asked.options().isFenced() && failure instanceof StoreFailure store
                 && !store.outcomeUnknown();
         for (Waiter waiter : waiters.takeAwaiting()) {
-            if (onlyFenced && !waiter.options().isFenced()
-                    || waiter.options().replicas() < asked.options().replicas()) {
+            if (onlyFenced && !waiter.options().isFenced()) {
                 waiters.await(waiter);
             } else {
                 end(waiter, Unavailable.unavailable(waiter.key(), failure));

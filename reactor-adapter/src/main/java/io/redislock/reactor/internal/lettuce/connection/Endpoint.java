@@ -50,12 +50,19 @@ public final class Endpoint {
 
     /** One of repeated attempts to connect, see {@link ConnectTimeout}. Fails unless the server accepts writes. */
     public Mono<StatefulRedisConnection<String, String>> tryPrimary(String unusedKey) {
-        return closedOnCancel(() -> timeout.limit(limit -> probed(unusedKey, limit)));
+        return closedOnCancel(() -> timeout.limit(limit -> probed(open(limit), unusedKey, limit)));
     }
 
     /** The same for an attempt that is not repeated, and so gets the timeout of the URI. */
     Mono<StatefulRedisConnection<String, String>> awaitPrimary(String unusedKey) {
-        return closedOnCancel(() -> probed(unusedKey, timeout.longest()));
+        return closedOnCancel(() -> probed(open(timeout.longest()), unusedKey, timeout.longest()));
+    }
+
+    /** The same for the server that the Sentinels named last; empty if there is none, or it is no primary. */
+    Mono<StatefulRedisConnection<String, String>> tryLastReported(String unusedKey) {
+        Duration limit = timeout.longest();
+        return closedOnCancel(() -> probed(Mono.defer(() -> Mono.justOrEmpty(sentinels.lastReported(limit)))
+                .flatMap(this::open), unusedKey, limit).onErrorComplete());
     }
 
     /** Runs a command on a temporary connection. */
@@ -65,8 +72,9 @@ public final class Endpoint {
                 connection -> Mono.fromRunnable(() -> close(connection))));
     }
 
-    private Mono<StatefulRedisConnection<String, String>> probed(String unusedKey, Duration limit) {
-        return open(limit).timed().flatMap(opened -> within(limit, WriteProbe.run(commands(opened.get()), unusedKey))
+    private Mono<StatefulRedisConnection<String, String>> probed(Mono<StatefulRedisConnection<String, String>> opening,
+            String unusedKey, Duration limit) {
+        return opening.timed().flatMap(opened -> within(limit, WriteProbe.run(commands(opened.get()), unusedKey))
                 .onErrorMap(RedisCommandExecutionException.class,
                         refusal -> new RedisConnectionException(name() + " refuses writes", refusal))
                 .doOnError(failure -> close(opened.get()))
@@ -80,8 +88,11 @@ public final class Endpoint {
     }
 
     private Mono<StatefulRedisConnection<String, String>> open(Duration limit) {
-        return sentinels.ranked(limit)
-                .flatMap(ranked -> offloaded(() -> client.connectAsync(StringCodec.UTF8, copy(uri, ranked, limit))));
+        return sentinels.ranked(limit).flatMap(ranked -> open(copy(uri, ranked, limit)));
+    }
+
+    private Mono<StatefulRedisConnection<String, String>> open(RedisURI address) {
+        return offloaded(() -> client.connectAsync(StringCodec.UTF8, address));
     }
 
     private <T> Mono<T> within(Duration limit, Mono<T> reply) {

@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import reactor.core.Exceptions;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
@@ -73,7 +74,7 @@ public final class OwnConnection extends OwnConnections {
     private Connections connections(Consumer<StatefulRedisConnection<String, String>> opened,
             StatefulRedisConnection<String, String> first) {
         opened.accept(first);
-        return Connections.toPrimary(first, primary().doOnNext(opened));
+        return new PrimaryConnection(first, primary().doOnNext(opened), beside());
     }
 
     // ---- the primary among several addresses, or behind one that may have changed ---------------------------------
@@ -86,13 +87,23 @@ public final class OwnConnection extends OwnConnections {
         return firstOf(endpoint -> endpoint.tryPrimary(unusedKey));
     }
 
+    /** A second connection to the present primary. Asking the Sentinels again would triple the round trips. */
+    private Mono<StatefulRedisConnection<String, String>> beside() {
+        return firstOfAll(endpoint -> Stream.of(endpoint.tryLastReported(unusedKey), endpoint.tryPrimary(unusedKey)));
+    }
+
     private Mono<StatefulRedisConnection<String, String>> firstOf(
             Function<Endpoint, Mono<StatefulRedisConnection<String, String>>> connecting) {
-        return Endpoint.closedOnCancel(() -> endpoints.flatMap(all -> {
+        return firstOfAll(endpoint -> Stream.of(connecting.apply(endpoint)));
+    }
+
+    private Mono<StatefulRedisConnection<String, String>> firstOfAll(
+            Function<Endpoint, Stream<Mono<StatefulRedisConnection<String, String>>>> attempts) {
+        return Endpoint.closedOnCancel(() -> endpoints.flatMap(known -> {
+            List<Mono<StatefulRedisConnection<String, String>>> all = known.stream().flatMap(attempts).toList();
             AtomicBoolean found = new AtomicBoolean();
             return Flux.fromIterable(all)
-                    .flatMapDelayError(each -> connecting.apply(each).filter(made -> isFirst(found, made)),
-                            all.size(), 1)
+                    .flatMapDelayError(each -> each.filter(made -> isFirst(found, made)), all.size(), 1)
                     .next()
                     .onErrorMap(Exceptions::isMultiple, many -> ConnectFailure.of(Exceptions.unwrapMultiple(many)));
         }));

@@ -52,6 +52,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
             AtomicIntegerFieldUpdater.newUpdater(PrimaryConnection.class, "checking");
 
     private final Mono<StatefulRedisConnection<String, String>> another;
+    private final Mono<StatefulRedisConnection<String, String>> beside;
     private final ConnectionSearch search;
     private final Deadlines timeouts = new Deadlines(System::nanoTime);
     private final Window window = new Window(System::nanoTime);
@@ -77,7 +78,14 @@ public final class PrimaryConnection extends Connections implements RedisConnect
      */
     public PrimaryConnection(StatefulRedisConnection<String, String> connection,
             Mono<StatefulRedisConnection<String, String>> another) {
-        this(another, connection.getOptions());
+        this(connection, another, another);
+    }
+
+    /** @param beside for {@link #openBeside} */
+    PrimaryConnection(StatefulRedisConnection<String, String> connection,
+            Mono<StatefulRedisConnection<String, String>> another,
+            Mono<StatefulRedisConnection<String, String>> beside) {
+        this(another, beside, connection.getOptions());
         outbox = new Outbox(this, connection);
         session = new Session(outbox);
         connection.addListener(this);
@@ -85,7 +93,13 @@ public final class PrimaryConnection extends Connections implements RedisConnect
 
     /** Is connected when the first command is sent. */
     public PrimaryConnection(Mono<StatefulRedisConnection<String, String>> another, ClientOptions options) {
+        this(another, another, options);
+    }
+
+    private PrimaryConnection(Mono<StatefulRedisConnection<String, String>> another,
+            Mono<StatefulRedisConnection<String, String>> beside, ClientOptions options) {
         this.another = another;
+        this.beside = beside;
         this.search = new ConnectionSearch(Mono.defer(this::tryAnother), this::mayStillAnswer);
         this.dropped = options.getReplayFilter() == ClientOptions.DEFAULT_REPLAY_FILTER
                 ? null : new DroppedCommands(this);
@@ -105,7 +119,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
 
     @Override
     public Mono<StatefulRedisConnection<String, String>> openBeside(PrimaryConnection server) {
-        return another;
+        return beside;
     }
 
     @Override

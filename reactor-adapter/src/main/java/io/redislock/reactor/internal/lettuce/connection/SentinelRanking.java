@@ -11,6 +11,7 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import reactor.core.publisher.Flux;
@@ -24,12 +25,22 @@ final class SentinelRanking {
 
     /** How long the others get once enough Sentinels have answered. A later one counts from the next attempt on. */
     private static final Duration GRACE = Duration.ofMillis(250);
-    private static final long UNKNOWN = -1;
+    private static final Report UNKNOWN = new Report(Map.of("config-epoch", "-1"));
+
+    /** What a Sentinel knows about the primary. */
+    private record Report(Map<String, String> master) {
+
+        long epoch() {
+            return Long.parseLong(master.getOrDefault("config-epoch", "0"));
+        }
+    }
 
     private final RedisClient client;
     private final RedisURI uri;
-    private final Map<RedisURI, Long> epochs = new ConcurrentHashMap<>();
+    private final Map<RedisURI, Report> reports = new ConcurrentHashMap<>();
     private final AtomicInteger attempts = new AtomicInteger();
+    /** Kept when the Sentinels stop answering, unlike their reports. */
+    private volatile Optional<Report> latest = Optional.empty();
 
     SentinelRanking(RedisClient client, RedisURI uri) {
         this.client = client;
@@ -51,12 +62,19 @@ final class SentinelRanking {
         return Mono.firstWithSignal(majority, firstListed).then(Stragglers.collect(answers, GRACE)).map(this::rank);
     }
 
+    /** The primary by the most recent report, without asking again. */
+    Optional<RedisURI> lastReported(Duration limit) {
+        return latest.map(Report::master)
+                .map(master -> RedisURI.builder(uri).withTimeout(limit).withHost(master.getOrDefault("ip", ""))
+                        .withPort(Integer.parseInt(master.getOrDefault("port", ""))).build());
+    }
+
     private List<RedisURI> rank(List<RedisURI> answered) {
-        Map<RedisURI, Long> known = new HashMap<>(epochs);
+        Map<RedisURI, Report> known = new HashMap<>(reports);
         List<RedisURI> ranked = new ArrayList<>(uri.getSentinels());
         // Equals take turns, in case their ACL hides the epoch.
         Collections.rotate(ranked, -attempts.getAndIncrement());
-        ranked.sort(Comparator.<RedisURI>comparingLong(sentinel -> known.getOrDefault(sentinel, UNKNOWN))
+        ranked.sort(Comparator.<RedisURI>comparingLong(sentinel -> known.getOrDefault(sentinel, UNKNOWN).epoch())
                 .thenComparing(answered::contains)
                 .reversed());
         return ranked;
@@ -69,8 +87,11 @@ final class SentinelRanking {
                                 Endpoint.copy(uri, List.of(sentinel), limit))),
                         connection -> connection.reactive().master(uri.getSentinelMasterId()).timeout(limit),
                         connection -> Mono.fromFuture(connection.closeAsync()))
-                .doOnNext(master -> epochs.put(sentinel, Long.valueOf(master.getOrDefault("config-epoch", "0"))))
-                .doOnError(failure -> epochs.remove(sentinel))
+                .doOnNext(master -> {
+                    reports.put(sentinel, new Report(master));
+                    latest = reports.values().stream().max(Comparator.comparingLong(Report::epoch));
+                })
+                .doOnError(failure -> reports.remove(sentinel))
                 .onErrorComplete(failure -> String.valueOf(failure.getMessage()).startsWith("NOPERM"))
                 .thenReturn(sentinel);
     }

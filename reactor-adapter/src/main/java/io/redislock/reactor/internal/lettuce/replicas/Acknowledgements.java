@@ -10,6 +10,7 @@ import io.redislock.reactor.internal.time.Deadlines;
 import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
@@ -149,7 +150,7 @@ final class Acknowledgements {
         if (failure instanceof StoreFailure) {
             failAll(failure);
         } else {
-            progress = new Progress(0, String.valueOf(failure.getMessage()));
+            progress = new Progress(0, Objects.toString(failure.getMessage(), failure.toString()));
         }
         Schedulers.parallel().schedule(() -> sendBatch(failure instanceof StoreFailure ? 0 : failures + 1, redirected),
                 Math.min(failures * PAUSE_STEP_MILLIS, LONGEST_PAUSE_MILLIS), TimeUnit.MILLISECONDS);
