@@ -20,6 +20,7 @@ import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAPac
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAnyPackage;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.classes;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
+import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.slices;
 import static org.assertj.core.api.Assertions.assertThat;
 
 /** Who may know whom, in core and in the adapter. */
@@ -61,6 +62,12 @@ class ArchitectureTest {
                 .should().dependOnClassesThat(resideInAPackage("io.redislock.reactor..")
                         .and(DescribedPredicate.not(resideInAnyPackage(allowed))))
                 .check(MAIN);
+    }
+
+    /** Also covers a package that the list above does not name yet. */
+    @Test
+    void internalPackagesFormNoCycle() {
+        slices().matching(INTERNAL + "(**)").should().beFreeOfCycles().check(MAIN);
     }
 
     @Test

@@ -1,15 +1,14 @@
 package io.redislock.spring.boot;
 
-import java.util.List;
-import java.util.Objects;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
-
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.work.WorkScope;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.transaction.reactive.TransactionContext;
@@ -32,7 +31,7 @@ final class EnclosingTransactions {
 
     void warnIfInside(ContextView context, String key, LockOptions options) {
         TransactionContext transaction = context.getOrDefault(TransactionContext.class, null);
-        if (transaction == null || !transaction.isActualTransactionActive() || joins(context, key, options)) {
+        if (transaction == null || !transaction.isActualTransactionActive() || isHeldAround(context, key)) {
             return;
         }
         String place = Objects.requireNonNullElse(transaction.getCurrentTransactionName(), "a TransactionalOperator");
@@ -43,9 +42,9 @@ final class EnclosingTransactions {
         }
     }
 
-    /** A call that joins a lease does not release it, so only the place of the outer call matters. */
-    private boolean joins(ContextView context, String key, LockOptions options) {
-        WorkScope enclosing = options.isReentrant() ? WorkScope.around(context) : null;
+    /** A nested call joins the lease or has its own warning, so only the place of the outer call matters. */
+    private boolean isHeldAround(ContextView context, String key) {
+        WorkScope enclosing = WorkScope.around(context);
         return enclosing != null && !enclosing.grantsOf(LockKey.of(keyPrefix, key)).isEmpty();
     }
 }

@@ -1,12 +1,11 @@
 package io.redislock.spring.boot;
 
-import java.net.URI;
-import java.time.Duration;
-import java.util.List;
-
 import io.redislock.LockLostException;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockUnavailableException;
+import java.net.URI;
+import java.time.Duration;
+import java.util.List;
 import org.springframework.http.HttpHeaders;
 import org.springframework.http.HttpStatus;
 import org.springframework.http.MediaType;
@@ -46,8 +45,7 @@ final class LockProblems implements WebExceptionHandler {
             retryAfter(exchange, busy.holderRemaining().orElse(Duration.ZERO)); // an estimate
             return answer(exchange, problem(HttpStatus.CONFLICT, "busy",
                     busy.heldHereFor().isEmpty() ? "The lock is held by another request or process."
-                            : "The lock is held by another request, or by this one: locks are not reentrant "
-                                    + "by default."));
+                            : "The lock is held by a request in this process."));
         }
         if (failure instanceof LockUnavailableException) {
             retryAfter(exchange, UNTIL_REDIS_IS_BACK);

@@ -99,7 +99,7 @@ public record NestedCall(Object issuer, LockKey key, LockOptions options) {
             }
             if (!held.isShared() || key.sharing().limit() == 1) {
                 LOG.warn("A call for the lock {} waits for itself: the enclosing work holds that lock. "
-                        + "Use reentrant() to join its lease", WireText.shown(key.name()));
+                        + "Set reentrant() on the inner call to join its lease", WireText.shown(key.name()));
                 return;
             }
         }

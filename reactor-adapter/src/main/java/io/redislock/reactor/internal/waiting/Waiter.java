@@ -220,7 +220,7 @@ public final class Waiter extends Mono<HeldLease> {
         subscriber().onComplete();
         if (lease.heldFor().toNanos() > options.expiry().toNanos() / 3) {
             LOG.warn("The work under the lock {} has blocked a thread that renews locks for {} ms: "
-                    + "let it run on Schedulers.boundedElastic()", WireText.shown(key.name()),
+                    + "use withLockCallable for work that blocks", WireText.shown(key.name()),
                     lease.heldFor().toMillis());
         }
     }
