@@ -9,7 +9,7 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 
 /**
  * Reports {@code redislock.replicas} beside locks that the application builds itself. Properties do not reach those,
- * and with this one nobody would notice before a failover.
+ * and with this one only a failover would reveal that.
  */
 final class ReplicasCheck implements SmartInitializingSingleton {
 

@@ -30,8 +30,8 @@ import reactor.core.publisher.Sinks;
  */
 final class WaitConnection implements RedisConnectionStateListener {
 
-    /** An idle Redis notices the timeout of a WAIT up to 100 ms late. */
-    private static final Duration GRACE = Duration.ofMillis(500);
+    /** Outlasts a short pause of the server, yet replaces a dead connection within the default command timeout. */
+    private static final Duration GRACE = Duration.ofMillis(1500);
 
     private final StatefulRedisConnection<String, String> connection;
     private final int replicas;
