@@ -22,18 +22,21 @@ public final class ServerMonitor implements AutoCloseable {
 
     /** {@code +1700000000.123456 [0 127.0.0.1:50000] "evalsha" "..." ...}. */
     private static final Pattern LINE = Pattern.compile("\\+(\\d+)\\.(\\d{6}) \\[\\d+ (\\S+)] (.*)");
-    private static final Pattern ARGUMENT = Pattern.compile("\"((?:[^\"\\\\]|\\\\.)*)\"");
+    /** Possessive: a greedy group recurses for each character, and a script's source would overflow the stack. */
+    private static final Pattern ARGUMENT = Pattern.compile("\"((?:[^\"\\\\]|\\\\.)*+)\"");
     private static final String SCRIPT = "lua";
 
     private final Socket socket;
     private final BiConsumer<Long, List<String>> commands;
     private final Thread reader;
     private volatile String lastEcho = "";
+    private volatile Throwable failure;
 
     private ServerMonitor(Socket socket, BufferedReader lines, BiConsumer<Long, List<String>> commands) {
         this.socket = socket;
         this.commands = commands;
         this.reader = new Thread(() -> read(lines), "monitor");
+        reader.setUncaughtExceptionHandler((thread, thrown) -> failure = thrown);
     }
 
     /**
@@ -62,7 +65,10 @@ public final class ServerMonitor implements AutoCloseable {
 
     /** Returns when everything was told that the server ran before this {@code ECHO}. More may have followed. */
     public void awaitEcho(String text) {
-        Await.until("the monitor has seen ECHO " + text, () -> lastEcho.equals(text));
+        Await.until("the monitor has seen ECHO " + text, () -> lastEcho.equals(text) || !reader.isAlive());
+        if (!lastEcho.equals(text)) {
+            throw new AssertionError("The monitor stopped before ECHO " + text, failure);
+        }
     }
 
     private void read(BufferedReader lines) {
