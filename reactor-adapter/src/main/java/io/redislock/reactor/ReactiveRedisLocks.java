@@ -607,7 +607,7 @@ public interface ReactiveRedisLocks {
          * How long the last fencing token of a key is kept on the server after it was minted, and after each renewal or
          * {@link RedisLock#extend}. It is kept for twice the longest time that the lease may last, if that is longer,
          * and never for less time than before. So each key that is locked with {@link LockOptions#fenced()} has a
-         * second key for this time.
+         * second key for this time. For readers and permits the time counts from the last acquisition only.
          *
          * @param fencingRetention one millisecond or more; default 24 h
          * @return this builder

@@ -67,6 +67,16 @@ class ReplicatedLeaseTest {
     }
 
     @Test
+    void lockIsListedAsHeldOnlyOnceAcknowledged() {
+        replicas = Mono.delay(Duration.ofMillis(500)).then();
+        locks.acquire("key", OPTIONS).toFuture();
+        assertThat(locks.inUse().held()).isEmpty();
+
+        virtual.pass(SECOND);
+        assertThat(locks.inUse().held()).hasSize(1);
+    }
+
+    @Test
     void waiterWithAShorterTimeoutGetsTheKeyAfterwards() {
         replicas = Mono.never();
         locks.acquire("key", OPTIONS.commandTimeout(Duration.ofSeconds(5))).toFuture();

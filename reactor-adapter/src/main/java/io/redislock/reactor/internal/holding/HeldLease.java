@@ -106,7 +106,7 @@ public final class HeldLease extends Deadline {
     }
 
     /** Such a lease was never reported as acquired, so its end is not reported either. */
-    boolean isWithheld() {
+    public boolean isWithheld() {
         if (options().replicas() == 0) {
             return false;
         }

@@ -302,7 +302,7 @@ final class LockEntry {
             first = waiters.first();
             callers = waiters.size();
         }
-        leases.stream().filter(lease -> lease.lease().isHeld()).forEach(holding);
+        leases.stream().filter(lease -> lease.lease().isHeld() && !lease.isWithheld()).forEach(holding);
         if (first != null) {
             waiting.accept(first, callers);
         }
