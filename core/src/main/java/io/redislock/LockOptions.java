@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
  * How a lock is acquired and held. Immutable: each call returns a changed copy, and the order of calls never matters.
  *
  * <pre>{@code
- * LockOptions nightly = LockOptions.defaults()
+ * LockOptions nightly = locks.defaults()
  *         .expiry(Duration.ofMinutes(1))
  *         .waitAtMost(Duration.ofSeconds(10));
  * }</pre>

@@ -40,7 +40,7 @@ import reactor.core.scheduler.Scheduler;
  *
  * <p><b>Threads.</b> Replies arrive on Lettuce's event loop, timeouts and the ends of delays on
  * {@link reactor.core.scheduler.Schedulers#parallel()}. Blocking or CPU-heavy work there stops every other lock: use
- * {@link Builder#scheduler(Scheduler)}, or {@code publishOn} inside the work.
+ * {@link #withLockCallable(String, LockCallable)}, which also keeps the lock until the function has returned.
  *
  * <p><b>Versions.</b> Methods that are added to this interface or its {@link Builder} have default bodies. Unit tests
  * can use {@code InMemoryLocks}, from {@code reactive-redis-lock-test}.
