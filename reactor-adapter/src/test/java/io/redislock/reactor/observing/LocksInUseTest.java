@@ -2,6 +2,7 @@ package io.redislock.reactor.observing;
 
 import io.redislock.LockOptions;
 import io.redislock.reactor.LocksInUse;
+import io.redislock.reactor.support.VirtualTime;
 import io.redislock.reactor.support.Waiters;
 import io.redislock.test.InMemoryLocks;
 import java.time.Duration;
@@ -17,7 +18,7 @@ class LocksInUseTest {
     private static final Duration SECOND = Duration.ofSeconds(1);
     private static final LockOptions OPTIONS = LockOptions.defaults().expiry(Duration.ofSeconds(10)).fenced();
 
-    private final VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
+    private final VirtualTimeScheduler time = VirtualTime.install();
     private final InMemoryLocks locks = new InMemoryLocks();
     private final Waiters callers = new Waiters(locks);
 

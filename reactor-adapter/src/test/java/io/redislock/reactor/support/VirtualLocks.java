@@ -14,7 +14,7 @@ import reactor.test.scheduler.VirtualTimeScheduler;
 /** Locks on a store in memory, in virtual time. To be closed, which gives real time back. */
 public final class VirtualLocks implements AutoCloseable {
 
-    public final VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
+    public final VirtualTimeScheduler time = VirtualTime.install();
     private final ReactorClock clock = new ReactorClock();
     public final InMemoryLockStore store = new InMemoryLockStore(clock);
     public final ReactiveRedisLocks locks;

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.store;
 
+import io.redislock.reactor.support.VirtualTime;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -19,7 +20,7 @@ class WindowTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
     private static final long SECOND = 1_000_000_000;
 
-    private final VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
+    private final VirtualTimeScheduler time = VirtualTime.install();
     private final Window window = new Window(this::now);
     private long serviceNanos = SECOND / 100_000;
     private long roundTripNanos;

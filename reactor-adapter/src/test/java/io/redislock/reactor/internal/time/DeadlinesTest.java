@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.time;
 
+import io.redislock.reactor.support.VirtualTime;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.Rounds;
 import java.time.Duration;
@@ -23,7 +24,7 @@ class DeadlinesTest {
     private static final Duration SECOND = Duration.ofSeconds(1);
     private static final Duration MILLISECOND = Duration.ofMillis(1);
 
-    private final VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
+    private final VirtualTimeScheduler time = VirtualTime.install();
     private final Deadlines deadlines = new Deadlines(() -> time.now(TimeUnit.NANOSECONDS));
     private final List<String> due = new ArrayList<>();
 

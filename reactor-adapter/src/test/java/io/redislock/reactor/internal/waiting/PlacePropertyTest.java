@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.waiting;
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.QueueStore;
+import io.redislock.reactor.support.VirtualTime;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -24,7 +25,7 @@ class PlacePropertyTest implements QueueStore {
     private final Map<String, String> keys = new HashMap<>();
     private final List<Runnable> underWay = new ArrayList<>();
     private final List<Place> waiting = new ArrayList<>();
-    private final VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
+    private final VirtualTimeScheduler time = VirtualTime.install();
 
     @AfterEach
     void reset() {

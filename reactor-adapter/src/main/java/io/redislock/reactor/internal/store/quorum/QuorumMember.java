@@ -41,6 +41,7 @@ final class QuorumMember {
     /** What ends with each command that may still set or release a key. */
     private final Map<Owned, Sinks.Empty<Void>> writing = new ConcurrentHashMap<>();
     private final Set<Sinks.Empty<Void>> releasing = ConcurrentHashMap.newKeySet();
+    private volatile boolean closed;
 
     /** @param all the members of the quorum, this one included */
     QuorumMember(LockStore store, List<QuorumMember> all) {
@@ -114,13 +115,14 @@ final class QuorumMember {
 
     /** Releases in the background, unless very many releases are repeated already. */
     void releaseLater(LockKey key, String value, Duration timeout) {
-        if (releasing.size() >= MOST_RELEASING && !writing.containsKey(new Owned(key, value))) {
+        if (closed || releasing.size() >= MOST_RELEASING && !writing.containsKey(new Owned(key, value))) {
             return; // left to its expiry
         }
         Sinks.Empty<Void> released = Sinks.empty();
         releasing.add(released);
         settled(new Owned(key, value)).then(release(key, value, timeout))
                 .retryWhen(UNTIL_RELEASED)
+                .takeUntilOther(released.asMono()) // closing gives it up
                 .doFinally(end -> {
                     releasing.remove(released);
                     released.tryEmitEmpty();
@@ -139,6 +141,10 @@ final class QuorumMember {
     Mono<Void> close() {
         return Mono.defer(() -> Mono.when(releasing.stream().map(Sinks.Empty::asMono).toList()))
                 .take(CLOSING_WAITS)
+                .doOnTerminate(() -> {
+                    closed = true;
+                    releasing.forEach(Sinks.Empty::tryEmitEmpty);
+                })
                 .then(Mono.defer(store::close));
     }
 }

@@ -11,6 +11,7 @@ import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.support.VirtualTime;
 import io.redislock.test.internal.InMemoryLockStore;
 import io.redislock.test.internal.InMemoryLockStore.Fault;
 import io.redislock.testsupport.Await;
@@ -94,7 +95,7 @@ class QuorumMinorityTest {
 
     @Test
     void splitTakeIsRepeatedWithoutTheSilentServer() {
-        VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
+        VirtualTimeScheduler time = VirtualTime.install();
         try {
             first.put("key", "another", LONG);
             third.faults(Fault.LATE, Fault.LATE, Fault.LATE);
@@ -258,7 +259,7 @@ class QuorumMinorityTest {
 
     @Test
     void releasesThatAreRepeatedHaveALimit() {
-        VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet(); // so that none is repeated before its time
+        VirtualTimeScheduler time = VirtualTime.install(); // so that none is repeated before its time
         try {
             third.unreachable(true);
             for (int i = 0; i < QuorumMember.MOST_RELEASING; i++) {
@@ -272,6 +273,26 @@ class QuorumMinorityTest {
 
             time.advanceTimeBy(Duration.ofMinutes(1));
             assertThat(third.releases()).isEqualTo(QuorumMember.MOST_RELEASING);
+        } finally {
+            VirtualTimeScheduler.reset();
+        }
+    }
+
+    @Test
+    void closingEndsTheReleasesThatAreRepeated() {
+        VirtualTimeScheduler time = VirtualTime.install();
+        try {
+            acquire(PATIENT);
+            third.unreachable(true);
+            release();
+            var closed = quorum.close().toFuture();
+            time.advanceTimeBy(Duration.ofSeconds(1));
+            assertThat(closed).isCompleted();
+            long scheduled = time.getScheduledTaskCount();
+
+            time.advanceTimeBy(Duration.ofMinutes(1));
+
+            assertThat(time.getScheduledTaskCount()).isEqualTo(scheduled);
         } finally {
             VirtualTimeScheduler.reset();
         }
