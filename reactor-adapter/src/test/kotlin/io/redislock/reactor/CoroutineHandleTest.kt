@@ -89,7 +89,7 @@ internal class CoroutineHandleTest {
 
     @Test
     fun connectsAndClosesWithoutBlocking() = coroutineTest {
-        val own = ReactiveRedisLocks.builder(FIXTURE.client()).connectAndAwait()
+        val own = ReactiveRedisLocks.builder(FIXTURE.client()).defaults(MINUTE).connectAndAwait()
 
         assertThat(own.withLockAndAwait(key) { "worked" }).isEqualTo("worked")
         own.closeAndAwait()

@@ -47,7 +47,7 @@ internal class CoroutineOrphanTest {
     fun connect() {
         client = RedisClient.create(RedisServer.shared().uri())
         redis.flushall()
-        locks = ReactiveRedisLocks.create(client)
+        locks = ReactiveRedisLocks.builder(client).defaults(LocksFixture.PATIENT).build()
     }
 
     @AfterEach

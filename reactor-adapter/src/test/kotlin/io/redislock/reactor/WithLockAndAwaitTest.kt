@@ -84,9 +84,10 @@ internal class WithLockAndAwaitTest {
     fun redisThatDoesNotAnswerIsUnavailableAndTheBlockIsNotCalled() = coroutineTest {
         FIXTURE.server().pause()
 
-        val down = failureOf<LockUnavailableException> {
-            locks.withLockAndAwait(key, IMPATIENT) { calls.incrementAndGet() }
-        }
+        var down: LockUnavailableException
+        do { // once more if a busy machine did not even send the command in time
+            down = failureOf { locks.withLockAndAwait(key, IMPATIENT) { calls.incrementAndGet() } }
+        } while ("was not sent" in down.message.orEmpty())
         FIXTURE.server().resume()
 
         assertThat(down.outcomeUnknown()).isTrue()

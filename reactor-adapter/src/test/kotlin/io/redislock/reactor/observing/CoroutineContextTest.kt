@@ -5,8 +5,10 @@ import io.micrometer.observation.Observation
 import io.micrometer.observation.ObservationRegistry
 import io.micrometer.observation.contextpropagation.ObservationThreadLocalAccessor
 import io.redislock.LockLostException
+import io.redislock.internal.lease.LeaseClock
 import io.redislock.reactor.HoldingDispatcher
 import io.redislock.reactor.OwnFailure
+import io.redislock.reactor.StoreLocks
 import io.redislock.reactor.acquireAndAwait
 import io.redislock.reactor.coroutineTest
 import io.redislock.reactor.extendAndAwait
@@ -18,6 +20,7 @@ import io.redislock.reactor.releaseAndAwait
 import io.redislock.reactor.support.LocksFixture
 import io.redislock.reactor.takeAndAwait
 import io.redislock.reactor.withLockAndAwait
+import io.redislock.test.internal.InMemoryLockStore.Fault
 import io.redislock.testsupport.Await
 import java.time.Duration
 import java.util.concurrent.CopyOnWriteArrayList
@@ -25,6 +28,7 @@ import kotlinx.coroutines.CoroutineName
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.asContextElement
+import kotlinx.coroutines.async
 import kotlinx.coroutines.awaitCancellation
 import kotlinx.coroutines.cancelAndJoin
 import kotlinx.coroutines.currentCoroutineContext
@@ -38,6 +42,7 @@ import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.extension.RegisterExtension
 import reactor.core.publisher.Hooks
+import reactor.core.scheduler.Schedulers
 import reactor.util.context.Context
 
 /** The caller's coroutine context is there in the block, and its Reactor context reaches whatever is done for it. */
@@ -46,6 +51,7 @@ internal class CoroutineContextTest {
     private val key = FIXTURE.freshKey()
     private val traced = TracedLocks()
     private val seen = traced.seen
+    private val patient = StoreLocks.on(SeeingStore(traced.store, seen), LeaseClock.system(), LocksFixture.PATIENT)
 
     @Test
     fun blockRunsOnTheCallersDispatcherAndWithItsElements() = coroutineTest {
@@ -73,12 +79,14 @@ internal class CoroutineContextTest {
     /** As handlers of WebFlux are run. */
     @Test
     fun blockOfAnUnconfinedCallerBeginsWhereTheSignalComes() = coroutineTest {
-        traced.store.latency(Duration.ofMillis(500)) // so the coroutine has suspended before
-        val thread = withContext(Dispatchers.Unconfined) {
-            traced.locks.withLockAndAwait("key") { Thread.currentThread().name }
-        }
+        traced.store.faults(Fault.LATE)
 
-        assertThat(thread).startsWith("parallel-")
+        val thread = async(Dispatchers.Unconfined) {
+            patient.withLockAndAwait("key") { Thread.currentThread().name }
+        }
+        Schedulers.parallel().schedule(traced.store::runLate)
+
+        assertThat(thread.await()).startsWith("parallel-")
     }
 
     @Test
@@ -139,14 +147,15 @@ internal class CoroutineContextTest {
     fun reactorContextReachesTheReleaseOfALockThatNobodyTakes() {
         val dispatcher = HoldingDispatcher()
         val context = dispatcher + ReactorContext(Context.of(SeenTrace.KEY, TRACE))
-        traced.store.latency(Duration.ofMillis(500)) // so the coroutine has suspended before
         for (call in listOf<suspend () -> Any?>(
-            { traced.locks.acquireAndAwait("key") },
-            { traced.locks.takeAndAwait("key", "ours", TracedLocks.MINUTE) },
+            { patient.acquireAndAwait("key") },
+            { patient.takeAndAwait("key", "ours", TracedLocks.MINUTE) },
         )) {
             seen.clear()
+            traced.store.faults(Fault.LATE) // so the coroutine suspends before the reply
             val job = CoroutineScope(context).launch { call() }
             dispatcher.runOne()
+            traced.store.runLate()
             dispatcher.awaitOneHeld()
 
             job.cancel(null)
