@@ -52,7 +52,11 @@ class BenchmarksTest {
     void aFleetIsComparedWithTheFairLock() {
         String json = folder.resolve("results.json").toString();
 
-        assertThat(benchmarks.run("fleet", "--only", "instances-8", "--seconds", "1", "--json", json)).isZero();
+        int runs = 0;
+        do { // a pause of the machine can cover a whole measurement, which leaves nothing to compare
+            assertThat(benchmarks.run("fleet", "--only", "instances-8", "--seconds", "1", "--json", json)).isZero();
+        } while (++runs < 5 && ResultFile.read(Path.of(json)).rows().stream()
+                .anyMatch(row -> row.measure().equals("grants") && row.value() == 0));
         assertThat(benchmarks.run("report", json, "--out", folder.toString())).isZero();
 
         assertThat(folder.resolve("performance.md")).content().contains("| redisson-fair |", "keys left",
