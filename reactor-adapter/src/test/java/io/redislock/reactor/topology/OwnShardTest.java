@@ -8,12 +8,17 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisCluster;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
+import static java.util.stream.Collectors.joining;
+
 /** A lock and its queue depend on one shard. */
+@Tag("slow")
 class OwnShardTest {
 
     @RegisterExtension
@@ -28,14 +33,15 @@ class OwnShardTest {
         RedisLock held = deployment.locks(cluster).acquire(key).block(Await.PATIENCE);
         List<ReactiveRedisLocks> processes = Stream.generate(() -> deployment.locks(cluster)).limit(4).toList();
         var shard = deployment.at(cluster.masterOf(key));
+        Supplier<String> lastInQueue = () -> shard.clusterGetKeysInSlot(SlotHash.getSlot(key), 100).stream()
+                .filter(name -> name.matches(".*:redislock-queue-.*:tail.*")).map(shard::get).collect(joining());
         Deployment.otherMaster(cluster, key).pause();
 
         List<LongWait> waits = new ArrayList<>();
         for (ReactiveRedisLocks process : processes) {
+            String before = lastInQueue.get();
             waits.add(LongWait.begin(process, key));
-            Await.until("the lock's slot has the tail and each node",
-                    () -> shard.clusterGetKeysInSlot(SlotHash.getSlot(key), 100).stream()
-                            .filter(name -> name.contains(":redislock-queue-")).count() == 1 + waits.size());
+            Await.until("the tail in the lock's slot names this process", () -> !lastInQueue.get().equals(before));
         }
         held.release().block(Await.PATIENCE);
 
