@@ -46,14 +46,16 @@ final class KindsSuite implements Suite {
 
     @Override
     public int usualSeconds() {
-        return 80;
+        return 160;
     }
 
     @Override
     public void run(Bench bench) {
-        double turn = bench.turnSeconds(WORKLOADS.size() * LIBRARIES.size());
+        double turn = bench.turnSeconds(WORKLOADS.size() * LIBRARIES.size()) / 2;
         try (OpenClients clients = bench.open(LIBRARIES)) {
-            clients.warmUp(bench.seconds());
+            // Each workload has code of its own, which the JIT compiler takes several seconds for on two processors.
+            double warmUp = turn * (Bench.ROUNDS + 1);
+            WORKLOADS.forEach(workload -> LIBRARIES.forEach(library -> workload.perSecond(clients, library, warmUp)));
             for (Workload workload : WORKLOADS) {
                 Setting setting = Setting.inFlight(IN_FLIGHT).circumstance(workload.label());
                 Rounds.interleaved(LIBRARIES, Bench.ROUNDS, library -> workload.perSecond(clients, library, turn))
