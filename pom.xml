@@ -61,7 +61,7 @@
 
     <!-- All three are the other way round in the profile "thorough". -->
     <redislock.thorough>false</redislock.thorough>
-    <redislock.excludedTests>thorough</redislock.excludedTests>
+    <redislock.excludedTests>slow,thorough</redislock.excludedTests>
     <!-- Half the CPU time: these JVMs end before the optimizing compiler or a collector with many threads pays. -->
     <redislock.jit>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</redislock.jit>
     <!-- "docker", "embedded", a redis:// URI, or empty: Docker where an engine answers, else embedded. -->
@@ -588,7 +588,7 @@
       </build>
     </profile>
     <profile>
-      <!-- All tests, with all rounds of the race loops, and those that take minutes: they are tagged "thorough". -->
+      <!-- All tests, with all rounds of the race loops. Those tagged "slow" take seconds, "thorough" minutes. -->
       <id>thorough</id>
       <properties>
         <redislock.thorough>true</redislock.thorough>

@@ -17,8 +17,8 @@
     <redislock.argLine>-XX:+AllowRedefinitionToAddDeleteMethods -XX:+EnableDynamicAgentLoading</redislock.argLine>
     <!-- Most of these tests wait most of the time. Each JVM has a Redis of its own. -->
     <forkCount>5</forkCount>
-    <!-- Lets the longest, FailoverTest, begin early. -->
-    <surefire.runOrder>alphabetical</surefire.runOrder>
+    <!-- Lets the longest, SimulationTest, begin early. -->
+    <surefire.runOrder>reversealphabetical</surefire.runOrder>
     <!-- So that a Kotlin 2.2, which Spring Boot 4.0 brings, can read the extensions. -->
     <kotlin.compiler.languageVersion>2.2</kotlin.compiler.languageVersion>
     <kotlin.compiler.apiVersion>2.2</kotlin.compiler.apiVersion>

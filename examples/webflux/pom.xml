@@ -13,9 +13,8 @@
   <description>A Spring WebFlux service in two replicas that share a lock (not published)</description>
 
   <properties>
-    <!-- One for the longest, BrowserTest, which waits most of the time and begins first; one for the others. -->
+    <!-- These tests wait half of the time. -->
     <forkCount>2</forkCount>
-    <surefire.runOrder>alphabetical</surefire.runOrder>
     <program>io.redislock.examples.webflux.Launcher</program>
   </properties>
 

@@ -6,6 +6,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 
@@ -13,6 +14,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 /** The locks on a class path without Kotlin and its coroutines, as those have it who use Java alone. */
+@Tag("slow")
 class WithoutKotlinTest {
 
     private static final String EXTENSIONS = "io.redislock.reactor.ReactiveRedisLocksExtensionsKt";

@@ -3,6 +3,7 @@ package io.redislock.reactor;
 import io.lettuce.core.RedisClient;
 import io.redislock.testsupport.RedisServer;
 import java.util.function.UnaryOperator;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 
@@ -10,6 +11,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 /** The locks on a class path without Micrometer and what comes with it, as most users have it. */
+@Tag("slow")
 class WithoutMicrometerTest {
 
     private static final String LISTENER = "io.redislock.reactor.micrometer.MicrometerLockListener";

@@ -7,6 +7,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -23,6 +24,7 @@ class SimulationTest {
     }
 
     @Test
+    @Tag("slow")
     void seedGivesTheSameTraceInAnotherJvmAndAfterOtherSeeds() throws Exception {
         List<String> alone = trace("seed=2", "seeds=19");
 

@@ -21,6 +21,7 @@ import kotlinx.coroutines.yield
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.AfterEach
 import org.junit.jupiter.api.BeforeEach
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.EnumSource
@@ -31,6 +32,7 @@ import org.reactivestreams.Publisher
  * two blocks are under a lock of the same key at once, and nothing of a block runs when its call has ended. Every
  * fourth call fights for one of a few keys. It is [NoOrphanTest] for coroutines.
  */
+@Tag("slow")
 internal class CoroutineOrphanTest {
 
     enum class Scope { WITH_LOCK, ACQUIRE, TAKE }

@@ -23,6 +23,7 @@ import java.util.function.IntFunction;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -38,6 +39,7 @@ import static org.assertj.core.api.Assertions.assertThat;
  * round has a key of its own, and every fourth fights for one of a few, so that retries and delays are met too. On
  * these it is also seen that no two are held at once.
  */
+@Tag("slow")
 class NoOrphanTest {
 
     private static final int ROUNDS = Rounds.of(20_000);

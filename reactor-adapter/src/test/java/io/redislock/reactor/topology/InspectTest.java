@@ -27,6 +27,7 @@ import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 
 /** One instance sees the holders in others, on each topology. */
+@Tag("slow")
 class InspectTest {
 
     private static final String COMMANDS = " -@all +evalsha +eval +get +set +pttl +pexpire +del +client|tracking +ping";

@@ -34,6 +34,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Without tracking, on each topology. The waiters retry only after an hour, so it takes a message to wake them. */
+@Tag("slow")
 class PubSubTest {
 
     private static final String UNTRACKED =

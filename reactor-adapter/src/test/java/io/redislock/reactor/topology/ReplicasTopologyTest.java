@@ -40,6 +40,7 @@ import static io.redislock.reactor.topology.Replicas.get;
 import static org.assertj.core.api.Assertions.assertThat;
 
 /** Replicas count only if they follow the server that has granted the lock. */
+@Tag("slow")
 class ReplicasTopologyTest {
 
     @RegisterExtension

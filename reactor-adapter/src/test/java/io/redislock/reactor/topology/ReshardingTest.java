@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -27,6 +28,7 @@ import static io.redislock.reactor.topology.Deployment.otherMaster;
 import static org.assertj.core.api.Assertions.assertThat;
 
 /** Slots move between masters while locks are in use. */
+@Tag("slow")
 class ReshardingTest {
 
     @AutoClose

@@ -9,6 +9,7 @@ import java.util.stream.Stream;
 import javax.tools.ToolProvider;
 
 import io.redislock.testsupport.RedisServer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.springframework.boot.SpringApplicationAotProcessor;
@@ -19,6 +20,7 @@ import static org.assertj.core.api.Assertions.assertThat;
  * An application whose beans Spring works out when it is built, as for a native image. Here it runs on the JVM, in a
  * process of its own, because the generated classes must share a class loader with its own.
  */
+@Tag("slow")
 class AheadOfTimeTest {
 
     @TempDir

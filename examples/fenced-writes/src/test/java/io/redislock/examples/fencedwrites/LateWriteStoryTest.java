@@ -8,9 +8,11 @@ import java.nio.charset.StandardCharsets;
 import java.util.List;
 
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The program, run once: each test reads a part of what it told. */
+@Tag("slow")
 class LateWriteStoryTest {
 
     private static final ByteArrayOutputStream OUT = new ByteArrayOutputStream();

@@ -11,6 +11,7 @@ import java.util.logging.Level;
 
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.openqa.selenium.By;
 import org.openqa.selenium.WebElement;
@@ -23,6 +24,7 @@ import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 
 /** The page in a real browser, on a Redis and two replicas that are processes, as the README's command starts them. */
+@Tag("slow")
 class BrowserTest {
 
     private static final String LOCK = "#order\\:7 ";

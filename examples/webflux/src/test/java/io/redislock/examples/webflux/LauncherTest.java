@@ -16,9 +16,11 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The program that starts everything, as a process, as Maven starts it. */
+@Tag("slow")
 class LauncherTest {
 
     private final HttpClient http = HttpClient.newHttpClient();

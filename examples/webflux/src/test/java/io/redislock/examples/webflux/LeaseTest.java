@@ -8,9 +8,11 @@ import java.util.concurrent.CompletableFuture;
 import io.redislock.examples.webflux.Replica.Answer;
 import io.redislock.testsupport.RedisServer;
 import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** What becomes of a short lease while its work runs. */
+@Tag("slow")
 class LeaseTest {
 
     /** Renewed in time also when the machine stands still for 3 s. */
