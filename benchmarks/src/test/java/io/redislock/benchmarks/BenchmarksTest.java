@@ -79,7 +79,7 @@ class BenchmarksTest {
         assertThat(benchmarks.run("replicas", "--seconds", "1")).isZero();
 
         assertThat(out.toString(StandardCharsets.UTF_8)).contains("ordinary", "replicas(1)",
-                "replicated per permit cycle", "redisson", "replicated per renewal");
+                "replicated per permit cycle", "5 ms of work", "redisson", "replicated per renewal");
     }
 
     @Test

@@ -29,12 +29,14 @@ record PermitReplication(RedisURI primary, ServerCounters counters) {
     private static final int RENEWALS = 4;
 
     /** For one cycle of the callers that compete for the permits that another client's holders have left. */
-    double perCycle(LockLibrary library, int inFlight, double seconds) {
+    double perCycle(LockLibrary library, int inFlight, Duration work, double seconds) {
         String key = library.key("beside holders");
         try (KindsClient callers = (KindsClient) library.open(primary);
                 KindsClient holders = (KindsClient) library.open(primary)) {
             LongAdder cycles = new LongAdder();
-            Mono<Boolean> cycle = callers.permitCycle(key, LIMIT).doOnNext(done -> cycles.increment());
+            Mono<Boolean> idle = callers.permitCycle(key, LIMIT); // also sets up the semaphore
+            Mono<Boolean> working = callers.permit(key, LIMIT).delayElement(work).flatMap(Grant::release);
+            Mono<Boolean> cycle = (work.isZero() ? idle : working).doOnNext(done -> cycles.increment());
             List<Grant> held = holders.permit(key, LIMIT).repeat(HOLDERS - 1).collectList()
                     .blockOptional(Await.PATIENCE).orElseThrow();
             Load.repeating(inFlight, seconds, worker -> cycle); // the holders write their notes meanwhile

@@ -15,6 +15,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
+import java.time.Duration;
 import java.util.List;
 import java.util.function.Function;
 
@@ -65,10 +66,14 @@ final class ReplicasSuite implements Suite {
     private void measurePermits(Bench bench, RedisURI primary) {
         try (ServerCounters counters = new ServerCounters(primary)) {
             PermitReplication bytes = new PermitReplication(primary, counters);
-            Setting beside = Setting.inFlight(IN_FLIGHT).circumstance(PermitReplication.HOLDERS + " holders");
-            for (LockLibrary library : List.of(LIBRARY, LockLibrary.REDISSON)) {
-                bench.results().add(Row.of(name(), "replicated per permit cycle", library, beside,
-                        bytes.perCycle(library, IN_FLIGHT, bench.turnSeconds(CONTESTANTS.size())), "bytes"));
+            double turn = bench.turnSeconds(CONTESTANTS.size());
+            for (Duration work : List.of(Duration.ZERO, Duration.ofMillis(5))) {
+                Setting beside = Setting.inFlight(IN_FLIGHT)
+                        .circumstance(PermitReplication.HOLDERS + " holders, " + work.toMillis() + " ms of work");
+                for (LockLibrary library : List.of(LIBRARY, LockLibrary.REDISSON)) {
+                    bench.results().add(Row.of(name(), "replicated per permit cycle", library, beside,
+                            bytes.perCycle(library, IN_FLIGHT, work, turn), "bytes"));
+                }
             }
             bench.results().add(Row.of(name(), "replicated per renewal", LIBRARY,
                     Setting.only("all of " + PermitReplication.LIMIT + " permits"), bytes.perRenewalOfAll(), "bytes"));
