@@ -7,10 +7,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** However a JVM ends, it leaves neither servers nor their folders. */
+@Tag("slow")
 class EndOfJvmTest {
 
     /** Leaves two servers open, one of them paused, and says where they are. */

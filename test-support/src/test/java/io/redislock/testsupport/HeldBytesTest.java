@@ -9,6 +9,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Delays and the black hole: bytes that wait in the proxy. */
+@Tag("slow")
 class HeldBytesTest extends ProxiedServer {
 
     @Test

@@ -3,12 +3,14 @@ package io.redislock.internal.lease;
 import org.jetbrains.lincheck.datastructures.ModelCheckingOptions;
 import org.jetbrains.lincheck.datastructures.Options;
 import org.jetbrains.lincheck.datastructures.StressOptions;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
  * Whatever threads do to a lease at once, each sees what it would have seen had they done it one after the other. The
  * scenarios are the same in every run.
  */
+@Tag("slow")
 class LeaseLincheckTest {
 
     private static final int ITERATIONS = Boolean.getBoolean("redislock.thorough") ? 20 : 2;

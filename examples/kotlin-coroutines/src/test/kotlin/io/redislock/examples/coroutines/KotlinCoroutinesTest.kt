@@ -5,9 +5,11 @@ import io.redislock.testsupport.EmbeddedRedis
 import java.io.ByteArrayOutputStream
 import java.io.PrintStream
 import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 
 /** The program as a whole. */
+@Tag("slow")
 internal class KotlinCoroutinesTest {
 
     private val out = ByteArrayOutputStream()

@@ -8,8 +8,10 @@ import java.nio.charset.StandardCharsets;
 import java.util.List;
 
 import io.redislock.testsupport.EmbeddedRedis;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("slow")
 class PipelinesTest {
 
     private final ByteArrayOutputStream out = new ByteArrayOutputStream();

@@ -13,8 +13,10 @@ import java.util.regex.Pattern;
 import io.lettuce.core.RedisClient;
 import io.redislock.testsupport.EmbeddedRedis;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("slow")
 class QuickstartTest {
 
     private static final Pattern EVENT = Pattern.compile("\\s+(\\d+) ms {2}(\\w) (asks for it|holds it|releases it)");
