@@ -73,6 +73,19 @@ class ReconnectTest {
         assertThat(Mono.fromFuture(acquiring).blockOptional(Await.PATIENCE)).isEmpty();
     }
 
+    /** The first reply is 1, 1 and breaks off in the middle. The second is 0, 1, because one permit is gone by then. */
+    @Test
+    void commandsThatShareACallGetTheirOwnRepliesAfterAPartialOne() {
+        RedisLock deleted = locks.acquire(key, ONCE.permits(2)).block(Await.PATIENCE);
+        RedisLock left = locks.acquire(key, ONCE.permits(2).holdAtLeast(Duration.ofMinutes(5))).block(Await.PATIENCE);
+        Mono<Boolean> inOneTurn = Mono.zip(deleted.release(), left.release(), (first, second) -> second)
+                .doFirst(() -> proxy.cutInNextReply("*2\r\n:1\r\n".length()));
+
+        assertThat(locks.query(key).then(inOneTurn).block(Await.PATIENCE)).isTrue();
+
+        assertThat(left.loss()).isEmpty();
+    }
+
     @Test
     void takeSentTwiceThatFindsAnEqualValueHasAnUnknownOutcome() {
         proxy.cutOnNextReply(1);

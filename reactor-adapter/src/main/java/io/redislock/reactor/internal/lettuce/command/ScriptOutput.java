@@ -2,7 +2,6 @@ package io.redislock.reactor.internal.lettuce.command;
 
 import io.lettuce.core.codec.StringCodec;
 import io.lettuce.core.output.CommandOutput;
-import io.lettuce.core.output.IntegerListOutput;
 import io.lettuce.core.output.IntegerOutput;
 import java.util.List;
 
@@ -10,7 +9,7 @@ import java.util.List;
 public interface ScriptOutput<R> {
 
     ScriptOutput<Long> INTEGER = () -> new IntegerOutput<>(StringCodec.UTF8);
-    ScriptOutput<List<Long>> INTEGERS = () -> new IntegerListOutput<>(StringCodec.UTF8);
+    ScriptOutput<List<Long>> INTEGERS = IntegersOutput::new;
 
     CommandOutput<String, String, R> create();
 }
