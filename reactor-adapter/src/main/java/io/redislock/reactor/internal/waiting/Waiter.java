@@ -72,7 +72,10 @@ public final class Waiter extends Mono<HeldLease> {
         this.endNanos = LockTable.after(startNanos, options.waitAtMost().orElse(LockTable.ENDLESS));
     }
 
-    /** Runs the task when the key is first found busy, unless that ends the call. To be set before subscribing. */
+    /**
+     * Runs the task when the wait begins, and when the call ends as busy, because a decorator may then wait and retry.
+     * To be set before subscribing.
+     */
     public void whenWaiting(Runnable task) {
         whenWaiting = task;
     }
@@ -242,6 +245,8 @@ public final class Waiter extends Mono<HeldLease> {
             environment.listener().busyAttempt(options.name(), key.name(), attempt);
             if (beginsToWait) {
                 environment.listener().waiting(options.name(), key.name());
+            }
+            if (beginsToWait || !mayWait) {
                 Optional.ofNullable(whenWaiting).ifPresent(Runnable::run);
             }
         };
