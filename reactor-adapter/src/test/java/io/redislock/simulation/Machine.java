@@ -93,6 +93,11 @@ final class Machine implements Time {
     }
 
     @Override
+    public Scheduler results() {
+        return timers;
+    }
+
+    @Override
     public Random random() {
         return random;
     }

@@ -3,6 +3,7 @@ package io.redislock.reactor.topology;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.cluster.ClusterClientOptions;
 import io.lettuce.core.cluster.RedisClusterClient;
+import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -12,12 +13,14 @@ import io.redislock.testsupport.FaultProxy;
 import io.redislock.testsupport.RedisCluster;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
@@ -31,6 +34,7 @@ class BurstTest {
     @RegisterExtension
     final Deployment deployment = new Deployment();
     private final ClusterClientOptions.Builder options = ClusterClientOptions.builder().requestQueueSize(40);
+    private volatile boolean over;
 
     @ParameterizedTest
     @ValueSource(strings = {"standalone", "cluster", "redlock"})
@@ -69,16 +73,33 @@ class BurstTest {
     }
 
     @Test
-    void resultsLeaveTheEventLoopWhileCallsQueueForLong() {
+    void slowSubscribersOfALongBurstDelayNeitherRepliesNorTimers() {
         FaultProxy proxy = deployment.own(FaultProxy.to(deployment.own(EmbeddedRedis.start())));
         ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client(proxy.uri())));
         proxy.delayReplies(Duration.ofMillis(10));
         LockOptions patient = LockOptions.defaults().commandTimeout(Duration.ofSeconds(2)).waitAtMost(Await.PATIENCE);
-        Mono<String> thread = Mono.fromSupplier(() -> Thread.currentThread().getName());
+        AtomicBoolean stalled = new AtomicBoolean();
+        Mono<Void> slowOffTheLoop = Mono.fromRunnable(() -> {
+            if (!Thread.currentThread().getName().startsWith("lettuce") && !over) {
+                stalled.set(true);
+                while (!over) {
+                    // Computes, as far as the library can tell.
+                }
+            }
+        });
+        Disposable burst = Flux.range(0, Integer.MAX_VALUE)
+                .flatMap(i -> locks.withLock("k" + i, patient, Mono::just).then(slowOffTheLoop), 3 * CALLS)
+                .subscribe();
+        try {
+            Await.until("results leave the event loop", stalled::get);
 
-        assertThat(Flux.range(0, Integer.MAX_VALUE)
-                .flatMap(i -> locks.withLock("k" + i, patient, Mono::just).then(thread), 3 * CALLS)
-                .any(name -> name.startsWith("parallel")).block(Await.PATIENCE)).isTrue();
+            assertThat(locks.withLock("bystander", patient.autoRenew(Duration.ofMillis(100)), lock -> Mono.never())
+                    .toFuture()).failsWithin(Await.PATIENCE).withThrowableThat()
+                    .withCauseInstanceOf(LockLostException.class);
+        } finally {
+            burst.dispose();
+            over = true;
+        }
     }
 
     private static <T> List<T> atOnce(Function<Integer, Mono<T>> call) {

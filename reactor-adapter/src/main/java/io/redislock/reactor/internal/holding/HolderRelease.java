@@ -124,7 +124,7 @@ public final class HolderRelease {
         Window window = environment.store().window(held.owned().key());
         if (window != null && window.isBehind()) {
             // What follows a call can be slow, as in a wide flatMap, and would use up the wait of the queued ones.
-            environment.onAnotherThread(() -> outcome.tryEmitValue(answer));
+            environment.signalOn(environment.clock().results(), () -> outcome.tryEmitValue(answer));
         } else {
             Steps.run(() -> outcome.tryEmitValue(answer));
         }

@@ -45,13 +45,18 @@ public record LockEnvironment(LockStore store, OwnerTokens tokens, Time clock, @
 
     /** Runs a task that signals to callers on one of the timers' threads. Closing waits for it. */
     void onAnotherThread(Runnable signal) {
+        signalOn(clock.timers(), signal);
+    }
+
+    /** The same on the given scheduler. */
+    void signalOn(Scheduler threads, Runnable signal) {
         closing.begin();
         Runnable task = () -> {
             Steps.run(signal);
             closing.end();
         };
         try {
-            clock.timers().schedule(task);
+            threads.schedule(task);
         } catch (RejectedExecutionException shutDown) {
             task.run();
         }

@@ -44,6 +44,11 @@ public interface Time extends LeaseClock {
         return Schedulers.parallel();
     }
 
+    /** For results that must leave the event loop. On the timers' threads, their backlog would delay every renewal. */
+    default Scheduler results() {
+        return Schedulers.single();
+    }
+
     /** For the calling thread only. */
     default Random random() {
         return ThreadLocalRandom.current();
