@@ -38,6 +38,12 @@ class DecoratedWithLocksTest {
                 .retryWhen(Retry.fixedDelay(10, Duration.ofMillis(300))));
     }
 
+    @Test
+    void laterKeysAreNotAskedForWhileADecoratorHoldsACallBack() {
+        assertAwaitsTheSecondKeyWithoutTheThird((key, options) -> virtual.locks.acquireOrFail(key, options)
+                .delaySubscription(key.equals("b") ? Mono.delay(Duration.ofSeconds(1)) : Mono.empty()));
+    }
+
     private void assertAwaitsTheSecondKeyWithoutTheThird(BiFunction<String, LockOptions, Mono<RedisLock>> acquire) {
         ReactiveRedisLocks decorated = (ReactiveRedisLocks) Proxy.newProxyInstance(getClass().getClassLoader(),
                 new Class<?>[] {ReactiveRedisLocks.class},

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException
 import static org.assertj.core.api.Assertions.assertThatNullPointerException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.redislock.LockListener;
 import io.redislock.LockLostException;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
@@ -112,6 +113,24 @@ class WithLocksTest {
         virtual.pass(Duration.ofMillis(100));
 
         assertThat(locks.inUse().waiting()).extracting(LocksInUse.Waiting::key).containsExactly("b");
+    }
+
+    /** The listener stands in for another thread, which frees the key at that moment. */
+    @Test
+    void keyThatIsGrantedBeforeItsWaitIsReportedDoesNotStallTheCall() {
+        List<RedisLock> holder = new ArrayList<>();
+        ReactiveRedisLocks racing = virtual.configured(builder -> builder.listener(new LockListener() {
+            @Override
+            public void waiting(String name, String key) {
+                holder.get(0).release().subscribe();
+            }
+        }));
+        holder.add(racing.acquire("b").block(PATIENCE));
+
+        CompletableFuture<?> result = racing.withLocks(KEYS, Mono::just).toFuture();
+        virtual.pass(Duration.ofSeconds(1));
+
+        assertThat(result).isCompleted();
     }
 
     @Test

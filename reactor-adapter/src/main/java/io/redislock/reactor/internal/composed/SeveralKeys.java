@@ -200,6 +200,7 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
         private final int index;
         private final Context ofPart;
         private final Disposable.Swap waiting = Disposables.swap();
+        private volatile boolean served;
         private volatile @Nullable RedisLock lock;
         /** How it has ended without a lock. */
         private @Nullable Mono<?> end;
@@ -212,6 +213,9 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
         private void ask() {
             if (!waiting.isDisposed()) {
                 Mono.defer(() -> locks.acquireOrFail(keys.get(index), budget.remaining())).subscribe(this);
+                if (!served) {
+                    waits(); // in a decorator, which may be waiting for another caller
+                }
             }
         }
 
@@ -221,13 +225,18 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
          * @param spare how many calls it can take at present without crowding out others
          */
         public void servedBy(LeaseClock clock, LongSupplier spare) {
+            served = true;
             budget.begin(clock);
             spareCalls = spare;
         }
 
-        /** The key is busy, and the wait for it begins. */
+        /** The wait for the key begins. Another thread may have ended it already, and then asks for no more keys. */
         public void waits() {
-            ifCounted(steps -> giveBackFrom(index + 1, steps));
+            ifCounted(steps -> {
+                if (lock == null) {
+                    giveBackFrom(index + 1, steps);
+                }
+            });
         }
 
         /** Releases all parts, and then ends the whole acquisition as this does: empty or with an error. */
