@@ -55,7 +55,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.table = new LockTable(store, time, phases, new Admission(store, settings.maxPending(), listener));
         Deadlines deadlines = new Deadlines(time);
         this.environment = new LockEnvironment(store, tokens, time, signals, listener, settings.fencingRetention(),
-                table, phases, deadlines, new Notes(settings.instanceName()), new Batches(store, deadlines));
+                table, phases, deadlines, new Notes(settings.instanceName()), new Batches(store, deadlines),
+                table.admission());
         this.scheduler = settings.scheduler();
         this.keyPrefix = settings.keyPrefix();
         this.defaults = settings.defaults();

@@ -256,7 +256,7 @@ class ArgumentsTest {
         Closing closing = new Closing(Time.SYSTEM);
         LockEnvironment environment = new LockEnvironment(UNUSED, new OwnerTokens(new SecureRandom()), Time.of(clock),
                 null, new SafeListener(List.of()), FINE, null, closing, new Deadlines(clock::nanoTime),
-                new Notes("instance"), new Batches(UNUSED, new Deadlines(clock::nanoTime)));
+                new Notes("instance"), new Batches(UNUSED, new Deadlines(clock::nanoTime)), null);
         OwnedKey owned = new OwnedKey(LockKey.of("", "key"), "value", OPTIONS, false);
         return new LockHandle(new HeldLease(environment, owned,
                 Validity.ofCommandSentNow(clock, FINE), AcquireReply.NO_FENCING_TOKEN));

@@ -13,6 +13,7 @@ import io.redislock.testsupport.FaultProxy;
 import io.redislock.testsupport.RedisCluster;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import java.util.stream.Stream;
@@ -30,11 +31,22 @@ import static org.assertj.core.api.Assertions.assertThat;
 class BurstTest {
 
     private static final int CALLS = 600;
+    private static final LockOptions PATIENT =
+            LockOptions.defaults().commandTimeout(Duration.ofSeconds(2)).waitAtMost(Await.PATIENCE);
 
     @RegisterExtension
     final Deployment deployment = new Deployment();
     private final ClusterClientOptions.Builder options = ClusterClientOptions.builder().requestQueueSize(40);
+    private final AtomicBoolean stalled = new AtomicBoolean();
     private volatile boolean over;
+    private final Mono<Void> slowOffTheLoop = Mono.fromRunnable(() -> {
+        if (!Thread.currentThread().getName().startsWith("lettuce") && !over) {
+            stalled.set(true);
+            while (!over) {
+                // Computes, as far as the library can tell.
+            }
+        }
+    });
 
     @ParameterizedTest
     @ValueSource(strings = {"standalone", "cluster", "redlock"})
@@ -74,32 +86,48 @@ class BurstTest {
 
     @Test
     void slowSubscribersOfALongBurstDelayNeitherRepliesNorTimers() {
-        FaultProxy proxy = deployment.own(FaultProxy.to(deployment.own(EmbeddedRedis.start())));
-        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client(proxy.uri())));
-        proxy.delayReplies(Duration.ofMillis(10));
-        LockOptions patient = LockOptions.defaults().commandTimeout(Duration.ofSeconds(2)).waitAtMost(Await.PATIENCE);
-        AtomicBoolean stalled = new AtomicBoolean();
-        Mono<Void> slowOffTheLoop = Mono.fromRunnable(() -> {
-            if (!Thread.currentThread().getName().startsWith("lettuce") && !over) {
-                stalled.set(true);
-                while (!over) {
-                    // Computes, as far as the library can tell.
-                }
-            }
-        });
+        ReactiveRedisLocks locks = deployment.locks(distant());
         Disposable burst = Flux.range(0, Integer.MAX_VALUE)
-                .flatMap(i -> locks.withLock("k" + i, patient, Mono::just).then(slowOffTheLoop), 3 * CALLS)
+                .flatMap(i -> locks.withLock("k" + i, PATIENT, Mono::just).then(slowOffTheLoop), 3 * CALLS)
                 .subscribe();
         try {
             Await.until("results leave the event loop", stalled::get);
 
-            assertThat(locks.withLock("bystander", patient.autoRenew(Duration.ofMillis(100)), lock -> Mono.never())
+            assertThat(locks.withLock("bystander", PATIENT.autoRenew(Duration.ofMillis(100)), lock -> Mono.never())
                     .toFuture()).failsWithin(Await.PATIENCE).withThrowableThat()
                     .withCauseInstanceOf(LockLostException.class);
         } finally {
             burst.dispose();
             over = true;
         }
+    }
+
+    /** A new call arrives whenever one gets its lock, so only the results can fill the limit. */
+    @Test
+    void resultsThatWaitForSlowSubscribersCountAsPending() {
+        ReactiveRedisLocks locks = deployment.locks(distant().maxPending(3 * CALLS + 100));
+        CompletableFuture<Throwable> refusal = new CompletableFuture<>();
+        Disposable burst = Flux.range(0, Integer.MAX_VALUE)
+                .flatMap(i -> Mono.create(arrival -> locks.withLock("k" + i, PATIENT, lock -> {
+                    arrival.success();
+                    return Mono.empty();
+                }).then(slowOffTheLoop).subscribe(null, refusal::complete)), 3 * CALLS)
+                .subscribe();
+        try {
+            assertThat(refusal).succeedsWithin(Await.PATIENCE).asString().contains("too many calls are pending");
+        } finally {
+            burst.dispose();
+            over = true;
+        }
+
+        Await.until("there is room again", () -> locks.withLock("later", Mono::just).hasElement()
+                .onErrorReturn(false).block(Await.PATIENCE));
+    }
+
+    private ReactiveRedisLocks.Builder distant() {
+        FaultProxy proxy = deployment.own(FaultProxy.to(deployment.own(EmbeddedRedis.start())));
+        proxy.delayReplies(Duration.ofMillis(10));
+        return ReactiveRedisLocks.builder(client(proxy.uri()));
     }
 
     private static <T> List<T> atOnce(Function<Integer, Mono<T>> call) {

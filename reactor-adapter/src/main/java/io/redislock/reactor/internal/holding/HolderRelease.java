@@ -4,7 +4,6 @@ import io.redislock.LockLoss;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.holding.Release.Outcome;
 import io.redislock.reactor.internal.operator.Steps;
-import io.redislock.reactor.internal.store.Window;
 import io.redislock.reactor.internal.work.WorkEnd;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
@@ -121,13 +120,7 @@ public final class HolderRelease {
         } else if (held.lease().loss().isEmpty() && !held.isWithheld() && !held.isRevoked()) {
             environment.listener().released(held.options().name(), held.key(), held.heldFor());
         }
-        Window window = environment.store().window(held.owned().key());
-        if (window != null && window.isBehind()) {
-            // What follows a call can be slow, as in a wide flatMap, and would use up the wait of the queued ones.
-            environment.signalOn(environment.clock().results(), () -> outcome.tryEmitValue(answer));
-        } else {
-            Steps.run(() -> outcome.tryEmitValue(answer));
-        }
+        environment.signalResult(held.owned().key(), () -> outcome.tryEmitValue(answer));
         SharedLease shared = held.shared();
         if (shared != null) {
             shared.ended(answer);

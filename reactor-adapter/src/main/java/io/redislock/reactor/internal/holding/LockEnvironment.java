@@ -2,11 +2,14 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
+import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.operator.Steps;
+import io.redislock.reactor.internal.store.Admission;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.Window;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.work.CallerSignals;
@@ -29,7 +32,7 @@ import reactor.util.context.ContextView;
  */
 public record LockEnvironment(LockStore store, OwnerTokens tokens, Time clock, @Nullable Scheduler scheduler,
         LockListener listener, Duration fencingRetention, LeaseEvents events, Closing closing, Deadlines deadlines,
-        Notes notes, Batches batches) {
+        Notes notes, Batches batches, Admission admission) {
 
     /**
      * Moves signals to the configured scheduler. Not for values that need an owner: see {@code MonoDiscardOnCancel}.
@@ -48,8 +51,24 @@ public record LockEnvironment(LockStore store, OwnerTokens tokens, Time clock, @
         signalOn(clock.timers(), signal);
     }
 
-    /** The same on the given scheduler. */
-    void signalOn(Scheduler threads, Runnable signal) {
+    /**
+     * Signals the result of a call. What follows it can be slow, as in a wide {@code flatMap}, so it leaves the event
+     * loop while that would use up the wait of queued calls.
+     */
+    void signalResult(LockKey key, Runnable signal) {
+        Window window = store.window(key);
+        if (window == null || !window.isBehind()) {
+            Steps.run(signal);
+            return;
+        }
+        Admission.Slot slot = admission.admitResult();
+        signalOn(clock.results(), () -> {
+            admission.end(slot);
+            signal.run();
+        });
+    }
+
+    private void signalOn(Scheduler threads, Runnable signal) {
         closing.begin();
         Runnable task = () -> {
             Steps.run(signal);

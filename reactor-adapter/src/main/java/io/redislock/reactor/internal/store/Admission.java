@@ -32,8 +32,8 @@ public final class Admission {
         }
     }
 
-    /** What a pending call occupies: the first two make up the limit, and the others are the reserves. */
-    public enum Slot { FIRST_OF_KEY, BEHIND_ANOTHER, OTHER_KEY, RUNNING_WORK, QUERY }
+    /** What a pending call occupies: the first three make up the limit, and the others are the reserves. */
+    public enum Slot { FIRST_OF_KEY, BEHIND_ANOTHER, RESULT, OTHER_KEY, RUNNING_WORK, QUERY }
 
     private final LockStore store;
     private final LockListener listener;
@@ -82,6 +82,13 @@ public final class Admission {
     /** How many calls may be made early, to save round trips, without crowding out others. Can be negative. */
     public synchronized long spare() {
         return Math.min(limit / 2 - pending, LARGEST_RESERVE - used[Slot.FIRST_OF_KEY.ordinal()]);
+    }
+
+    /** Counts a finished call as pending again, while its result waits for a thread. It is never refused. */
+    public synchronized Slot admitResult() {
+        used[Slot.RESULT.ordinal()]++;
+        pending++;
+        return Slot.RESULT;
     }
 
     public synchronized void end(Slot slot) {
