@@ -35,7 +35,8 @@ record PermitReplication(RedisURI primary, ServerCounters counters) {
                 KindsClient holders = (KindsClient) library.open(primary)) {
             LongAdder cycles = new LongAdder();
             Mono<Boolean> idle = callers.permitCycle(key, LIMIT); // also sets up the semaphore
-            Mono<Boolean> working = callers.permit(key, LIMIT).delayElement(work).flatMap(Grant::release);
+            Mono<Boolean> working =
+                    callers.permit(key, LIMIT).delayElement(work).flatMap(Grant::release).thenReturn(true);
             Mono<Boolean> cycle = (work.isZero() ? idle : working).doOnNext(done -> cycles.increment());
             List<Grant> held = holders.permit(key, LIMIT).repeat(HOLDERS - 1).collectList()
                     .blockOptional(Await.PATIENCE).orElseThrow();
