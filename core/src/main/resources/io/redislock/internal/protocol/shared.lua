@@ -97,23 +97,59 @@ local function save()
   redis.call('PTTL', KEYS[1])
 end
 
+-- Redis hashes all of each string that a script creates. So changes are collected, and the value is rebuilt once.
+local cuts = {} -- where the changed leases are
+local changedOwners = {}
+local expiries = {} -- by owner: the new expiry, or false after a release
+
 -- release, extend and prolong answer as the scripts of those names. take is prolong for a lease that may be missing.
 local function change(name, millis, owner)
-  local at = find(owner)
-  if not at and name ~= 'take' then
+  local at = expiries[owner] == nil and find(owner)
+  if not at and not expiries[owner] and name ~= 'take' then
     return 0
   end
-  if at then
-    if (name == 'prolong' or name == 'take') and deadlineAt(value, at) >= now + millis then
+  if name == 'prolong' or name == 'take' then
+    local left = at and deadlineAt(value, at) - now or expiries[owner]
+    if left and left >= millis then
       return 1
     end
-    value = string.sub(value, 1, at - 1) .. string.sub(value, at + WIDTH)
-    changed = true
   end
-  if name ~= 'release' then
-    add({owner}, millis)
+  if at then
+    cuts[#cuts + 1] = at
   end
+  if expiries[owner] == nil then
+    changedOwners[#changedOwners + 1] = owner
+  end
+  expiries[owner] = name ~= 'release' and millis
   return 1
+end
+
+local function applyChanges()
+  if #changedOwners == 0 then
+    return
+  end
+  table.sort(cuts)
+  local pieces = {}
+  local from = 1
+  for index, at in ipairs(cuts) do
+    pieces[index] = string.sub(value, from, at - 1)
+    from = at + WIDTH
+  end
+  pieces[#pieces + 1] = string.sub(value, from)
+  value = table.concat(pieces)
+  changed = true
+  local byExpiry = {}
+  for _, owner in ipairs(changedOwners) do
+    local millis = expiries[owner]
+    if millis then
+      byExpiry[millis] = byExpiry[millis] or {}
+      table.insert(byExpiry[millis], owner)
+    end
+  end
+  for millis, list in pairs(byExpiry) do
+    add(list, millis)
+  end
+  changedOwners = {}
 end
 
 local token = nil
@@ -121,6 +157,7 @@ local retention = nil
 
 -- Admits the owners in order while they fit. One that an earlier copy of the command has admitted counts once.
 local function acquire()
+  applyChanges()
   local writer = find('a-writer-waits')
   local free = writer and 0 or tonumber(ARGV[5]) - (#value - #header) / WIDTH
   local admitted = 0
@@ -160,6 +197,7 @@ end
 
 -- Every write replicates the whole value, so there is only one.
 local reply = run(change, acquire)
+applyChanges()
 if changed then
   save()
 end
