@@ -58,7 +58,7 @@ final class Pacing {
         }
         if (!entry.turn().isOurs(entry, first, now)) {
             // A queue that does not answer must not hold up retries.
-            return scheduled && first.hasRetried() && !entry.turn().isBehind() ? now : LockTable.NEVER;
+            return scheduled && entry.turn().isQueueSilent(now) ? now : LockTable.NEVER;
         }
         return Math.max(entry.turn().pauseEndNanos(), first.kind().equals(busyFor) ? wakeUpNanos(now) : now);
     }

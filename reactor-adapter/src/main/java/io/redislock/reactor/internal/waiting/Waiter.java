@@ -209,10 +209,6 @@ public final class Waiter extends Mono<HeldLease> {
         return waitingReported;
     }
 
-    boolean hasRetried() {
-        return retries > 0;
-    }
-
     boolean retriesWithoutEnd() {
         return options.maxRetries() == Long.MAX_VALUE;
     }
