@@ -109,15 +109,22 @@ final class QuorumMember {
         return failure instanceof StoreFailure known && known.outcomeUnknown() ? known.over() : Mono.empty();
     }
 
-    /** One try, which follows what may still set or release the key. */
+    /** One try, which follows what may still set or release the key. The timeout includes that wait. */
     Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout) {
         Owned owned = new Owned(key, value);
-        Mono<Answer<OwnedReply>> release = send(key, owned, timeout, present -> present.release(key, value, timeout));
-        return Mono.defer(() -> !writing.containsKey(owned) ? release : settled(owned)
-                .timeout(timeout, Mono.error(() ->
-                        StoreFailure.withoutEffect("an earlier command for the key is not answered yet", null)),
-                        time.timers())
-                .then(release));
+        Function<Duration, Mono<Answer<OwnedReply>>> within =
+                left -> send(key, owned, left, present -> present.release(key, value, left));
+        return Mono.defer(() -> {
+            if (!writing.containsKey(owned)) {
+                return within.apply(timeout);
+            }
+            long endNanos = time.nanoTime() + timeout.toNanos();
+            return settled(owned)
+                    .timeout(timeout, Mono.error(() ->
+                            StoreFailure.withoutEffect("an earlier command for the key is not answered yet", null)),
+                            time.timers())
+                    .then(Mono.defer(() -> within.apply(Duration.ofNanos(Math.max(1, endNanos - time.nanoTime())))));
+        });
     }
 
     /** Releases in the background, unless very many releases are repeated already. */
