@@ -10,6 +10,8 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Each run has a JVM of its own, because it replaces Reactor's schedulers. */
 class SimulationTest {
@@ -21,6 +23,15 @@ class SimulationTest {
     void fixedSeedsBreakNoRule() throws Exception {
         assertThat(simulate("seed=1", "seeds=150")).last().asString()
                 .startsWith("150 seeds").endsWith(" 0 rules broken");
+    }
+
+    @ParameterizedTest(name = "{1}")
+    @CsvSource({
+        "656871750528, a writer sets its mark while its last attempt meets another writer",
+        "304081913719, a Redlock release waits behind a slow server's renewal"})
+    @Tag("slow")
+    void rareRaceBreaksNoRule(String seed, String race) throws Exception {
+        assertThat(simulate("seed=" + seed)).as(race).last().asString().endsWith(" 0 rules broken");
     }
 
     @Test

@@ -123,7 +123,7 @@ final class Pacing {
     void busy(Waiter asked, AcquireReply reply, long now) {
         if (reply.detail() == AcquireReply.Detail.READERS) {
             metReaders(asked);
-        } else if (asked.kind().barsReaders()) {
+        } else if (asked.kind().barsReaders() && mark != null && !mark.wasSetAfter(askedNanos)) {
             mark = null; // another writer's lease has replaced it
         }
         if (!askedWhileHeldHere) {

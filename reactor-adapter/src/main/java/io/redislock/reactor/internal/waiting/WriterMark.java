@@ -40,6 +40,11 @@ final class WriterMark {
         return renewalNanos;
     }
 
+    /** Whether it may be in place although an attempt from that moment found no readers. */
+    boolean wasSetAfter(long nanos) {
+        return renewalNanos != LockTable.NEVER && renewalNanos - RENEWAL.toNanos() > nanos;
+    }
+
     /** Sets, renews or removes the mark as the first waiter needs it. Returns false when that is no writer. */
     boolean follow(@Nullable Waiter first, long now) {
         boolean isSet = renewalNanos != LockTable.NEVER;
