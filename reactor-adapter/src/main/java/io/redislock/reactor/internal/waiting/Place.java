@@ -40,7 +40,6 @@ final class Place {
     private final QueueStore store;
     private final String key;
     private final String id;
-    private final long sinceNanos;
     private final Runnable onRival;
     private final Runnable onChange;
     private final Disposable.Swap upkeep = Disposables.swap();
@@ -67,16 +66,11 @@ final class Place {
         this.store = store;
         this.key = key;
         this.id = id;
-        this.sinceNanos = queues.now();
         this.onChange = onChange;
     }
 
     State state() {
         return state;
-    }
-
-    long sinceNanos() {
-        return sinceNanos;
     }
 
     /** The {@link Kind#rank} of the waiter for which it was taken. */

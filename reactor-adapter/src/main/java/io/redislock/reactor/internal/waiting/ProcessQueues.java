@@ -46,10 +46,6 @@ final class ProcessQueues {
         return time;
     }
 
-    long now() {
-        return now.getAsLong();
-    }
-
     static String tail(String key) {
         return node(key, "tail");
     }

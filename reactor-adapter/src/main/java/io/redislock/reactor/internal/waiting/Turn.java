@@ -65,10 +65,9 @@ final class Turn {
         return running && now - sinceNanos < RUN_NANOS;
     }
 
-    /** Whether joining has taken a run longer than its two round trips. */
-    boolean isQueueSilent(long now) {
-        return place != null && place.state() == Place.State.JOINING
-                && now - place.sinceNanos() > 2 * roundTripNanos + RUN_NANOS;
+    /** Whether a live process is known to be ahead of this one. */
+    boolean isBehind() {
+        return place != null && place.state() == Place.State.BEHIND;
     }
 
     /** Whether no other process comes first. Joins the queue where one may. */

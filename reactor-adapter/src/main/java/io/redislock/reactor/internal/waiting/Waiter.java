@@ -209,6 +209,10 @@ public final class Waiter extends Mono<HeldLease> {
         return waitingReported;
     }
 
+    boolean hasRetried() {
+        return retries > 0;
+    }
+
     boolean retriesWithoutEnd() {
         return options.maxRetries() == Long.MAX_VALUE;
     }
