@@ -713,7 +713,8 @@ public interface ReactiveRedisLocks {
          * How many calls may wait for a lock or for Redis at a time. Further acquisitions and calls of {@link #take}
          * fail at once with {@link io.redislock.LockUnavailableException}. Bounded reserves beyond the limit admit
          * calls from running work, calls on other keys than those whose waiters have filled it, and {@link #query}.
-         * Held locks do not count, and renewals and releases are never refused.
+         * Held locks do not count, and renewals and releases are never refused. In a long burst, a finished call counts
+         * until its result is delivered.
          *
          * @param maxPending positive; by default one for each 1.5 KB of the maximum heap, or two on keys that
          *     another call of this process already waits for

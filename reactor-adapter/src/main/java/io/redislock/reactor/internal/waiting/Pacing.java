@@ -57,7 +57,8 @@ final class Pacing {
             mayBeFree(); // so that it is made up for if it has to wait
         }
         if (!entry.turn().isOurs(entry, first, now)) {
-            // A queue that does not answer must not hold up its own retries. Those behind it would jump the queue.
+            // A queue that does not answer must not hold up the first waiter's retries. A poll by another waiter does
+            // not count: a caller that loops comes back while its process is joining, and would always jump the queue.
             return first.isAwaiting() && first.hasRetried() && !entry.turn().isBehind() ? now : LockTable.NEVER;
         }
         return Math.max(entry.turn().pauseEndNanos(), first.kind().equals(busyFor) ? wakeUpNanos(now) : now);
