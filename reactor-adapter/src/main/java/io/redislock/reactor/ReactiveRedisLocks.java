@@ -437,8 +437,9 @@ public interface ReactiveRedisLocks {
 
     /**
      * Runs work while holding the locks of all keys. The first in sorted order is acquired alone, and then the others
-     * at once. Before the call waits for a key, it gives back all later ones, so callers that list them differently do
-     * not deadlock. They may be in different slots of a Cluster. The wait of the options is one budget for all keys.
+     * at once, or one by one if the call has no time to wait. Before it waits for a key, it gives back all later ones,
+     * so callers that list them differently do not deadlock. They may be in different slots of a Cluster. The wait of
+     * the options is one budget for all keys.
      * Earlier keys are renewed while a later one is awaited, and one that is lost meanwhile is awaited again. The
      * expiry and the minimum and maximum hold count from the moment when all are held.
      *

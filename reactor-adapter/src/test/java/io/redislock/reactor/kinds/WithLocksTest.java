@@ -145,6 +145,40 @@ class WithLocksTest {
         assertFailed(second, LockNotAcquiredException.class, "a");
     }
 
+    static Stream<LockOptions> waitsShorterThanAGiveBack() {
+        return Stream.of(OPTIONS.noWait(), OPTIONS.retry(0, Duration.ofSeconds(1)),
+                OPTIONS.retry(1, Duration.ofMillis(1)), OPTIONS.waitAtMost(Duration.ofMillis(25)));
+    }
+
+    /** A rival that got "b" would find "c" busy, and both would fail. */
+    @ParameterizedTest
+    @MethodSource("waitsShorterThanAGiveBack")
+    void callWithoutTimeToWaitTakesNoKeyOutOfTurn(LockOptions options) {
+        virtual.store.latency(Duration.ofMillis(10));
+        start(options);
+
+        virtual.pass(Duration.ofMillis(15));
+        assertThat(taken()).containsExactly("a", "b");
+        virtual.pass(Duration.ofMillis(15));
+
+        work.assertWasSubscribed();
+    }
+
+    @Test
+    void callThatHasUsedUpItsWaitTakesNoKeyOutOfTurn() {
+        RedisLock busy = locks.acquire("a").block(PATIENCE);
+        virtual.store.latency(Duration.ofMillis(10));
+        start(OPTIONS.waitAtMost(Duration.ofSeconds(1)));
+        virtual.pass(Duration.ofMillis(975));
+        busy.release().subscribe();
+
+        for (int millis = 0; millis < 30 && !taken().contains("b"); millis++) {
+            virtual.pass(Duration.ofMillis(1));
+        }
+
+        assertThat(taken()).containsExactly("a", "b");
+    }
+
     @Test
     void errorNamesTheFirstBusyKeyEvenIfALaterOneFailsSooner() {
         locks.acquire("c").block(PATIENCE);

@@ -41,8 +41,12 @@ import reactor.util.context.ContextView;
  *   c            asked -- held, given back        asked -- held: all
  * </pre>
  *
- * <p>The first key goes alone, so that of two calls for the same keys that do not wait, one wins. Outcomes count in
- * the order of the keys. A key that is lost meanwhile is given back with the later ones, and awaited again.
+ * <p>The first key goes alone, because calls for the same keys meet there. Two calls that ask for the others at once may
+ * each get some, and one must then wait until the other has given its share back. So a call without the time for that
+ * asks for one key after the other: of two such calls, the one that gets their first common key wins.
+ *
+ * <p>Outcomes count in the order of the keys. A key that is lost meanwhile is given back with the later ones, and
+ * awaited again.
  *
  * <p>The monitor decides who owns a part. No foreign code runs under it.
  */
@@ -142,7 +146,8 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
     }
 
     private void askForMore(Steps steps) {
-        long end = Math.min(keys.size(), parts.size() + Math.max(1, parts.isEmpty() ? 0 : spareCalls.getAsLong()));
+        boolean atOnce = budget.nextStepLeavesTimeToWait() && !parts.isEmpty();
+        long end = Math.min(keys.size(), parts.size() + (atOnce ? Math.max(1, spareCalls.getAsLong()) : 1));
         while (parts.size() < end) {
             Part part = new Part(parts.size());
             parts.add(part);

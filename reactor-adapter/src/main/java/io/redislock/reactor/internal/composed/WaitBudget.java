@@ -9,8 +9,15 @@ import org.jspecify.annotations.Nullable;
 /** One wait for a series of acquisitions. It begins with the first, because only the engine has the clock. */
 final class WaitBudget {
 
+    /** To ask, for a rival to give a key back, and to ask again; and one more, because round trips vary. */
+    private static final int STEPS_OF_A_WAIT = 4;
+    /** Near the server, the work for many keys takes longer than the round trip that one key has shown. */
+    private static final long SHORTEST_STEP_NANOS = Duration.ofMillis(10).toNanos();
+
     private final LockOptions options;
     private volatile @Nullable LongSupplier spentNanos;
+    /** Guarded by the caller. */
+    private long stepBeganNanos;
 
     WaitBudget(LockOptions options) {
         this.options = options;
@@ -26,6 +33,15 @@ final class WaitBudget {
     /** The options of the next acquisition, which gets one attempt even when nothing is left. */
     LockOptions remaining() {
         return spentNanos == null ? options : options.waitAtMost(left());
+    }
+
+    /** Begins a step, and tells whether a wait could follow it if round trips take as long as the last step did. */
+    boolean nextStepLeavesTimeToWait() {
+        LongSupplier spent = spentNanos;
+        long now = spent == null ? 0 : spent.getAsLong();
+        Duration lastStep = Duration.ofNanos(Math.max(SHORTEST_STEP_NANOS, now - stepBeganNanos));
+        stepBeganNanos = now;
+        return left().compareTo(lastStep.multipliedBy(STEPS_OF_A_WAIT)) > 0;
     }
 
     /** Zero without a clock. */
