@@ -58,6 +58,9 @@
     <kotlin.version>2.5.0</kotlin.version>
     <kotlin-stdlib.version>${kotlin.version}</kotlin-stdlib.version>
     <kotlinx-coroutines.version>1.11.0</kotlinx-coroutines.version>
+    <!-- Those of Spring Boot 3.5. The extensions are compiled against them. -->
+    <kotlin-stdlib.oldest>1.9.25</kotlin-stdlib.oldest>
+    <kotlinx-coroutines.oldest>1.8.1</kotlinx-coroutines.oldest>
 
     <!-- All three are the other way round in the profile "thorough". -->
     <redislock.thorough>false</redislock.thorough>
@@ -610,8 +613,8 @@
         <reactor-bom.version>2024.0.0</reactor-bom.version>
         <netty.version>4.1.118.Final</netty.version>
         <micrometer.version>1.15.0</micrometer.version>
-        <kotlin-stdlib.version>2.2.0</kotlin-stdlib.version>
-        <kotlinx-coroutines.version>1.10.2</kotlinx-coroutines.version>
+        <kotlin-stdlib.version>${kotlin-stdlib.oldest}</kotlin-stdlib.version>
+        <kotlinx-coroutines.version>${kotlinx-coroutines.oldest}</kotlinx-coroutines.version>
         <maven.main.skip>true</maven.main.skip>
         <failIfNoTests>false</failIfNoTests>
       </properties>

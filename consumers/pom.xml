@@ -17,11 +17,14 @@
     <module>micrometer</module>
     <module>kotlin</module>
     <module>spring-boot</module>
+    <module>spring-boot-3-kotlin</module>
   </modules>
 
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
+    <!-- No compiler that stays behind when the build is over. -->
+    <kotlin.compiler.daemon>false</kotlin.compiler.daemon>
   </properties>
 
   <repositories>

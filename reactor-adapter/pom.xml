@@ -19,9 +19,9 @@
     <forkCount>5</forkCount>
     <!-- Lets the longest, SimulationTest, begin early. -->
     <surefire.runOrder>reversealphabetical</surefire.runOrder>
-    <!-- So that a Kotlin 2.2, which Spring Boot 4.0 brings, can read the extensions. -->
-    <kotlin.compiler.languageVersion>2.2</kotlin.compiler.languageVersion>
-    <kotlin.compiler.apiVersion>2.2</kotlin.compiler.apiVersion>
+    <!-- Kotlin 1.9, which Spring Boot 3.5 brings, reads the metadata of one later version at most. -->
+    <kotlin.compiler.languageVersion>2.0</kotlin.compiler.languageVersion>
+    <kotlin.compiler.apiVersion>1.9</kotlin.compiler.apiVersion>
   </properties>
 
   <dependencies>
@@ -46,23 +46,26 @@
       <version>${micrometer.version}</version>
       <optional>true</optional>
     </dependency>
-    <!-- These three only for those who call the locks from Kotlin coroutines. -->
+    <!--
+      These three only for those who call the locks from Kotlin coroutines. The oldest, because code that is compiled
+      against a later version may not link on them, even if its source would compile.
+    -->
     <dependency>
       <groupId>org.jetbrains.kotlin</groupId>
       <artifactId>kotlin-stdlib</artifactId>
-      <version>${kotlin-stdlib.version}</version>
+      <version>${kotlin-stdlib.oldest}</version>
       <optional>true</optional>
     </dependency>
     <dependency>
       <groupId>org.jetbrains.kotlinx</groupId>
       <artifactId>kotlinx-coroutines-core</artifactId>
-      <version>${kotlinx-coroutines.version}</version>
+      <version>${kotlinx-coroutines.oldest}</version>
       <optional>true</optional>
     </dependency>
     <dependency>
       <groupId>org.jetbrains.kotlinx</groupId>
       <artifactId>kotlinx-coroutines-reactor</artifactId>
-      <version>${kotlinx-coroutines.version}</version>
+      <version>${kotlinx-coroutines.oldest}</version>
       <optional>true</optional>
     </dependency>
     <dependency>
@@ -161,9 +164,11 @@
       <plugin>
         <groupId>org.jetbrains.kotlin</groupId>
         <artifactId>kotlin-maven-plugin</artifactId>
+        <!-- The last line of compilers that writes code for Kotlin 1.9. Unlike 1.9 itself, it runs on JDK 25. -->
+        <version>2.3.21</version>
         <configuration>
           <args combine.children="append">
-            <!-- That language version 2.2 is deprecated. -->
+            <!-- That those two versions are deprecated. -->
             <arg>-Xsuppress-version-warnings</arg>
           </args>
         </configuration>
@@ -188,6 +193,46 @@
             </configuration>
           </execution>
         </executions>
+      </plugin>
+      <plugin>
+        <!-- The tests run on the newest Kotlin and coroutines, except in the profile "oldest". -->
+        <artifactId>maven-surefire-plugin</artifactId>
+        <configuration>
+          <classpathDependencyExcludes>
+            <exclude>org.jetbrains.kotlin:kotlin-stdlib</exclude>
+            <exclude>org.jetbrains.kotlinx:kotlinx-coroutines-*</exclude>
+          </classpathDependencyExcludes>
+          <additionalClasspathDependencies>
+            <dependency>
+              <groupId>org.jetbrains.kotlin</groupId>
+              <artifactId>kotlin-stdlib</artifactId>
+              <version>${kotlin-stdlib.version}</version>
+            </dependency>
+            <dependency>
+              <groupId>org.jetbrains.kotlinx</groupId>
+              <artifactId>kotlinx-coroutines-reactor</artifactId>
+              <version>${kotlinx-coroutines.version}</version>
+              <exclusions>
+                <exclusion>
+                  <groupId>io.projectreactor</groupId>
+                  <artifactId>reactor-core</artifactId>
+                </exclusion>
+                <exclusion>
+                  <groupId>org.reactivestreams</groupId>
+                  <artifactId>*</artifactId>
+                </exclusion>
+                <exclusion>
+                  <groupId>org.jetbrains</groupId>
+                  <artifactId>*</artifactId>
+                </exclusion>
+                <exclusion>
+                  <groupId>org.jetbrains.kotlin</groupId>
+                  <artifactId>*</artifactId>
+                </exclusion>
+              </exclusions>
+            </dependency>
+          </additionalClasspathDependencies>
+        </configuration>
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>

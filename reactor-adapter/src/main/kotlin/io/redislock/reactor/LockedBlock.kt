@@ -44,6 +44,7 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
     block: suspend CoroutineScope.(RedisLock) -> T,
 ): T {
     val caller = currentCoroutineContext()
+    val hasTurns = caller.hasTurns() // here, because nothing may fail between the block and the release
     val scope = WorkScope(caller.reactor())
     val lock = checkNotNull(contextWrite(scope::acquiring).awaitLock()) { "busy is an error here" }
     val ended = Sinks.empty<Unit>()
@@ -63,10 +64,10 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
             when {
                 scope.isRunning -> lock.releaseAfter(ended.asMono())
                 outcome.isFailure -> lock.release()
-                caller.hasTurns() -> WorkEnd.ON_ALL_THREADS.followedBy(lock.release())
+                hasTurns -> WorkEnd.ON_ALL_THREADS.followedBy(lock.release())
                 else -> WorkEnd.ON_THIS_THREAD.followedBy(lock.release())
             }
-        withContext(NonCancellable) { release.awaitValue() }
+        release.awaitDespiteCancel()
     } catch (other: Throwable) { // from another implementation of RedisLock: this one's release never fails
         throw outcome.exceptionOrNull()?.apply { addSuppressed(other) } ?: other
     }

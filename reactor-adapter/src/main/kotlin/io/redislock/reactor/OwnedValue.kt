@@ -1,13 +1,17 @@
 package io.redislock.reactor
 
+import kotlin.coroutines.Continuation
 import kotlin.coroutines.CoroutineContext
 import kotlin.coroutines.resume
 import kotlin.coroutines.resumeWithException
-import kotlinx.coroutines.CancellableContinuation
+import kotlin.coroutines.suspendCoroutine
+import kotlinx.coroutines.currentCoroutineContext
 import kotlinx.coroutines.reactor.ReactorContext
 import kotlinx.coroutines.suspendCancellableCoroutine
 import org.reactivestreams.Subscription
 import reactor.core.CoreSubscriber
+import reactor.core.Disposable
+import reactor.core.Disposables
 import reactor.core.publisher.Mono
 import reactor.util.context.Context
 
@@ -16,7 +20,7 @@ import reactor.util.context.Context
  *
  * The `awaitSingle` of kotlinx-coroutines drops a value that comes while the coroutine is being cancelled: between the
  * signal and the moment at which the dispatcher resumes the coroutine, or before the signal is complete. Here the
- * continuation decides once who owns the value: the coroutine, or [discard].
+ * value has one owner: the coroutine if this function returns, else [discard].
  *
  * ```
  *   value ---- resumed ---------------> returned
@@ -27,10 +31,24 @@ import reactor.util.context.Context
  * @param discard called on any thread with the value and the caller's Reactor context; must neither block nor throw
  */
 @JvmSynthetic
-internal suspend fun <T : Any> Mono<T>.awaitOwned(discard: (T, Context) -> Unit): T? =
-    suspendCancellableCoroutine { continuation ->
-        contextWrite(continuation.context.reactor()).subscribeWith(Owning(continuation, discard))
+internal suspend fun <T : Any> Mono<T>.awaitOwned(discard: (T, Context) -> Unit): T? {
+    val context = currentCoroutineContext().reactor()
+    val subscription = Disposables.swap()
+    val ownership = Disposables.swap()
+    try {
+        return suspendCancellableCoroutine { continuation ->
+            continuation.invokeOnCancellation {
+                subscription.dispose()
+                ownership.dispose()
+            }
+            val subscriber = Resuming<T>(continuation, subscription) { ownership.update { discard(it, context) } }
+            contextWrite(context).subscribeWith(subscriber)
+        }
+    } catch (failure: Throwable) { // such as a LinkageError after the subscription
+        ownership.dispose()
+        throw failure
     }
+}
 
 /**
  * Awaits a value that needs no owner. The `awaitSingle` of kotlinx-coroutines would do, except at its first use: that
@@ -39,22 +57,35 @@ internal suspend fun <T : Any> Mono<T>.awaitOwned(discard: (T, Context) -> Unit)
 @JvmSynthetic
 internal suspend fun <T : Any> Mono<T>.awaitValue(): T? = awaitOwned { _, _ -> }
 
-private class Owning<T : Any>(
-    private val continuation: CancellableContinuation<T?>,
-    private val discard: (T, Context) -> Unit,
+/** As [awaitValue], but a cancelled coroutine subscribes and waits too. */
+@JvmSynthetic
+internal suspend fun <T : Any> Mono<T>.awaitDespiteCancel(): T? =
+    suspendCoroutine { continuation ->
+        contextWrite(continuation.context.reactor()).subscribeWith(Resuming<T>(continuation, Disposables.swap()) {})
+    }
+
+/**
+ * Calls nothing of kotlinx-coroutines. Reactor passes a `LinkageError` in a signal to no subscriber, so the coroutine
+ * would wait for ever.
+ */
+private class Resuming<T : Any>(
+    private val continuation: Continuation<T?>,
+    private val upstream: Disposable.Swap,
+    private val beforeResume: (T) -> Unit,
 ) : CoreSubscriber<T> {
 
     private var valued = false
 
     override fun onSubscribe(subscription: Subscription) {
-        continuation.invokeOnCancellation { subscription.cancel() }
+        upstream.update { subscription.cancel() }
         subscription.request(Long.MAX_VALUE)
     }
 
     /** Resumes here and not in [onComplete], which an operator does not call when it is cancelled in between. */
     override fun onNext(value: T) {
         valued = true
-        continuation.resume(value) { _, unwanted, context -> discard(unwanted, context.reactor()) }
+        beforeResume(value)
+        continuation.resume(value)
     }
 
     override fun onError(failure: Throwable) {

@@ -8,12 +8,10 @@ import io.redislock.reactor.internal.composed.SeveralKeys
 import io.redislock.reactor.internal.work.WorkScope
 import java.time.Duration
 import kotlinx.coroutines.CoroutineScope
-import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.currentCoroutineContext
 import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.emitAll
 import kotlinx.coroutines.flow.flow
-import kotlinx.coroutines.withContext
 import reactor.core.publisher.Mono
 
 /**
@@ -212,7 +210,7 @@ public suspend fun ReactiveRedisLocks.takeAndAwait(key: String, value: String, e
  * @throws io.redislock.LockUnavailableException when Redis did not answer; in a `finally` it replaces what was thrown
  */
 public suspend fun ReactiveRedisLocks.releaseAndAwait(key: String, value: String): Boolean =
-    withContext(NonCancellable) { release(key, value).awaitValue() } == true
+    release(key, value).awaitDespiteCancel() == true
 
 /**
  * The variant of [ReactiveRedisLocks.extend] for coroutines: whether the key held the value and its expiry was set.
@@ -245,7 +243,7 @@ public suspend fun ReactiveRedisLocks.revokeAndAwait(key: String): Boolean = rev
  */
 public suspend fun ReactiveRedisLocks.closeAndAwait() {
     val ownLoss = WorkScope(currentCoroutineContext().reactor()).enclosingLosses().next().switchIfEmpty(Mono.never())
-    withContext(NonCancellable) { close().cache().or(ownLoss.then()).awaitValue() }
+    close().cache().or(ownLoss.then()).awaitDespiteCancel()
 }
 
 /**

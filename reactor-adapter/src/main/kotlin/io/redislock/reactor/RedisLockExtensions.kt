@@ -2,11 +2,9 @@ package io.redislock.reactor
 
 import io.redislock.LockLoss
 import java.time.Duration
-import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.currentCoroutineContext
 import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.flow
-import kotlinx.coroutines.withContext
 
 /**
  * The variant of [RedisLock.current] for coroutines: the lock that this coroutine runs under, the innermost of several.
@@ -27,7 +25,7 @@ public suspend fun RedisLock.extendAndAwait(expiry: Duration): Boolean = extend(
  * again gives the first outcome. It fits `finally`, because a cancelled coroutine sends it and waits for the answer
  * too, for one command timeout at most.
  */
-public suspend fun RedisLock.releaseAndAwait(): Boolean = withContext(NonCancellable) { release().awaitValue() } == true
+public suspend fun RedisLock.releaseAndAwait(): Boolean = release().awaitDespiteCancel() == true
 
 /** Waits until the lock is lost, and returns why; `null` when it was released instead. See [RedisLock.lost]. */
 public suspend fun RedisLock.awaitLost(): LockLoss? = lost().awaitValue()

@@ -12,12 +12,7 @@ import kotlinx.coroutines.Job
 import kotlinx.coroutines.async
 import kotlinx.coroutines.withTimeout
 
-/**
- * Runs a test as a coroutine on the thread of the test, with a bound.
- *
- * These tests are compiled against the newest kotlinx-coroutines and also run on the oldest, which knows neither what
- * the compiler makes of `runBlocking` nor of `job.cancel()` without an argument.
- */
+/** Runs a test as a coroutine on the thread of the test, with a bound. */
 @OptIn(ExperimentalCoroutinesApi::class)
 internal fun coroutineTest(test: suspend CoroutineScope.() -> Unit) {
     val thread = HoldingDispatcher()
