@@ -6,6 +6,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -13,22 +14,32 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
 
+import io.lettuce.core.resource.ClientResources;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.spring.boot.internal.connection.CommandObservations;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
+import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.InitializingBean;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
+import org.springframework.boot.context.properties.ConfigurationPropertiesBindHandlerAdvisor;
 import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.context.properties.bind.DataObjectPropertyName;
 import org.springframework.boot.context.properties.source.ConfigurationPropertyName;
 import org.springframework.boot.context.properties.source.ConfigurationPropertySource;
 import org.springframework.boot.context.properties.source.ConfigurationPropertySources;
 import org.springframework.boot.context.properties.source.IterableConfigurationPropertySource;
+import org.springframework.context.annotation.Bean;
+import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Lazy;
+import org.springframework.context.annotation.Role;
 import org.springframework.core.env.Environment;
+import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 
 /** Warns at startup of properties that are accepted but probably do not mean what their author intended. */
 @AutoConfiguration
@@ -42,9 +53,19 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
     private static final Pattern QUOTE = Pattern.compile("[\"'`\\p{Pi}\\p{Pf}]");
     /** As written for Spring, shells, Kubernetes, Helm, Maven and Windows. Single braces are a Cluster hash tag. */
     private static final Pattern PLACEHOLDER = Pattern.compile("\\$[{(A-Z]|#\\{|\\{\\{|@[\\w.]+@|%\\w+%");
+    /** The bytes of a UTF-8 sequence as ISO-8859-1 characters, or the replacement for bytes that were not decoded. */
+    private static final Pattern MISREAD = Pattern.compile(
+            "[\\xC2-\\xDF][\\x80-\\xBF]|[\\xE0-\\xF4][\\x80-\\xBF]{2}|\\x{FFFD}");
     /** Matches {@link #letters}. */
-    private static final Pattern SIMILAR_PREFIX = Pattern.compile("(?:spring(?:data)?)?(?:reactive)?redislocks?(.+)");
+    private static final Pattern SIMILAR_PREFIX = Pattern.compile(
+            "(?:spring(?:boot|data)?|(management(?:health|endpoints?)?))?(?:reactive)?redislocks?(.+)");
+    /** What Actuator does read under a similar prefix. Matches {@link #letters}. */
+    private static final Pattern ACTUATOR = Pattern.compile(
+            "management(?:healthredislockenabled|endpointredislocks(?:enabled|access|cachetimetolive))");
     private static final Pattern SEPARATOR = Pattern.compile("\\P{Alnum}");
+    private static final String WRONG_ENCODING = "text that was read in the wrong encoding";
+    private static final String ENCODING_REMEDY = "Spring Boot reads .properties files as ISO-8859-1: use \\uXXXX "
+            + "escapes or YAML. Environment variables need a UTF-8 locale.";
 
     private final Environment environment;
     private final ObjectProvider<RedisLockProperties> properties;
@@ -52,6 +73,13 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
     PropertyWarningsAutoConfiguration(Environment environment, ObjectProvider<RedisLockProperties> properties) {
         this.environment = environment;
         this.properties = properties;
+    }
+
+    /** Binding may begin before the post-processors exist. */
+    @Bean
+    @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+    static ConfigurationPropertiesBindHandlerAdvisor redisLockSwitchForAnAmount() {
+        return SwitchForAnAmount::new;
     }
 
     @Override
@@ -71,6 +99,8 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
         }
         properties.ifAvailable(bound -> {
             warnOfStrayText(Objects.requireNonNullElse(bound.keyPrefix(), ""));
+            warnIfMisread("redislock.instance-name", bound.instanceName());
+            warnIfMisread("redislock.name", bound.name());
             warnIfMeantAsInterval(bound);
         });
         sources().flatMap(source -> misplaced(source, known)).distinct().forEach(LOG::warn);
@@ -94,13 +124,22 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
         String warning = "redislock.key-prefix is %s, which contains %s. It is used as it is, so instances with the "
                 + "intended prefix take other locks. %s";
         String shown = WireText.shown(keyPrefix);
-        if (PLACEHOLDER.matcher(keyPrefix).find()) {
+        if (MISREAD.matcher(keyPrefix).find()) { // first, because such text can look like quotes or whitespace
+            LOG.warn(warning.formatted(shown, WRONG_ENCODING, ENCODING_REMEDY));
+        } else if (PLACEHOLDER.matcher(keyPrefix).find()) {
             LOG.warn(warning.formatted(shown, "an unresolved placeholder", "Write ${NAME}, and define NAME."));
         } else if (QUOTE.matcher(keyPrefix).find()) {
             LOG.warn(warning.formatted(shown, "quotes", "Omit them in .properties and environment files."));
         } else if (INVISIBLE.matcher(keyPrefix).find()) {
             LOG.warn(warning.formatted(shown, "whitespace or an invisible character",
                     "Look for a trailing space, line break or comment."));
+        }
+    }
+
+    private static void warnIfMisread(String name, @Nullable String text) {
+        if (text != null && MISREAD.matcher(text).find()) {
+            LOG.warn("%s is %s, which contains %s. %s"
+                    .formatted(name, WireText.shown(text), WRONG_ENCODING, ENCODING_REMEDY));
         }
     }
 
@@ -114,19 +153,33 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
         }
     }
 
-    /** Only our own names count under a similar prefix, which may belong to the application or another library. */
     private Stream<String> misplaced(ConfigurationPropertySource source, List<ConfigurationPropertyName> known) {
         if (!(source instanceof IterableConfigurationPropertySource names)) {
             return Stream.empty();
         }
-        return names.stream().filter(name -> !PREFIX.isAncestorOf(name)).flatMap(name -> {
-            Matcher similar = SIMILAR_PREFIX.matcher(letters(name));
-            return !similar.matches() ? Stream.empty() : known.stream()
-                    .filter(meant -> letters(meant).equals(PREFIX + similar.group(1)) && !refersTo(meant, name))
-                    .map(meant -> "The property %s does not configure locks. Write %s, or %s in the environment."
-                            .formatted(WireText.shown(name.toString()), meant,
-                                    SEPARATOR.matcher(meant.toString()).replaceAll("_").toUpperCase(Locale.ROOT)));
-        });
+        return names.stream().filter(name -> !PREFIX.isAncestorOf(name))
+                .flatMap(name -> rightPlace(name, known).stream().map(remedy ->
+                        "The property " + WireText.shown(name.toString()) + " does not configure locks. " + remedy));
+    }
+
+    /** Except under Actuator's, only our own names count under a similar prefix, which may belong to others. */
+    private Optional<String> rightPlace(ConfigurationPropertyName name, List<ConfigurationPropertyName> known) {
+        Matcher similar = SIMILAR_PREFIX.matcher(letters(name));
+        if (!similar.matches() || ACTUATOR.matcher(similar.group()).matches()) {
+            return Optional.empty();
+        }
+        Optional<ConfigurationPropertyName> meant =
+                known.stream().filter(ours -> letters(ours).equals(PREFIX + similar.group(2))).findFirst();
+        if (meant.isPresent() && refersTo(meant.get(), name)) {
+            return Optional.empty();
+        }
+        // Whoever wants to switch off the health indicator must not be told to switch off the locks.
+        if (similar.group(1) != null && (meant.isEmpty() || similar.group(2).equals("enabled"))) {
+            return Optional.of("Locks are configured under redislock, their health indicator by "
+                    + "management.health.redislock.enabled, and their endpoint under management.endpoint.redislocks.");
+        }
+        return meant.map(ours -> "Write %s, or %s in the environment."
+                .formatted(ours, SEPARATOR.matcher(ours.toString()).replaceAll("_").toUpperCase(Locale.ROOT)));
     }
 
     /** As in {@code redislock.key-prefix=${REDIS_LOCK_KEY_PREFIX}}. */
@@ -155,5 +208,19 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
                 .collect(Collectors.toSet());
         return names.stream().filter(PREFIX::isAncestorOf)
                 .filter(name -> !known.contains(name) && !aliases.contains(name.toString()));
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnClass({LettuceConnectionFactory.class, ClientResources.class})
+    @Lazy(false)
+    static class CommandTracing {
+
+        CommandTracing(ObjectProvider<CommandObservations> observations,
+                ObjectProvider<LettuceConnectionFactory> factory, ObjectProvider<ClientResources> resources) {
+            // Beside another Redis client there is no such factory, and the locks use the bean.
+            observations.ifAvailable(commands -> commands.warnIfIneffective(() -> Optional
+                    .ofNullable(factory.getIfUnique())
+                    .map(LettuceConnectionFactory::getClientResources).orElseGet(resources::getIfUnique)));
+        }
     }
 }

@@ -1,10 +1,19 @@
 package io.redislock.spring.boot;
 
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.mockito.AdditionalAnswers.delegatesTo;
+import static org.mockito.Mockito.mock;
 
+import java.io.IOException;
 import java.util.Map;
 import java.util.stream.Stream;
 
+import io.lettuce.core.resource.ClientResources;
+import io.lettuce.core.tracing.MicrometerTracing;
+import io.lettuce.core.tracing.Tracing;
+import io.micrometer.observation.ObservationRegistry;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.internal.locked.LockedMethods;
 import io.redislock.testsupport.RedisServer;
@@ -15,13 +24,18 @@ import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.beans.BeanUtils;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.env.PropertiesPropertySourceLoader;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.context.runner.ReactiveWebApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
+import org.springframework.core.env.PropertySource;
 import org.springframework.core.env.SystemEnvironmentPropertySource;
+import org.springframework.core.io.ByteArrayResource;
 import org.springframework.http.codec.ServerCodecConfigurer;
+import org.springframework.util.ClassUtils;
 
 /** A mistake in a property stops the application or is logged; it is never silent. */
 @ExtendWith(OutputCaptureExtension.class)
@@ -148,6 +162,92 @@ class PropertyMistakesTest {
             assertThat(context).hasNotFailed();
             assertThat(output.getAll().contains("not the renewal interval")).isEqualTo(logged);
         });
+    }
+
+    @ParameterizedTest
+    @CsvSource({"management.redislock.key-prefix, Write redislock.key-prefix",
+        "management.endpoint.redislocks.revoke-endpoint, Write redislock.revoke-endpoint",
+        "spring.boot.redislock.expiry, Write redislock.expiry",
+        "management.redislock.enabled, management.health.redislock.enabled",
+        "management.redislock.health.enabled, management.health.redislock.enabled",
+        "management.health.redislocks.enabled, management.health.redislock.enabled",
+        "management.endpoint.redislock.access, management.endpoint.redislocks"})
+    void propertyUnderAnotherOfBootsPrefixesIsLogged(String name, String remedy, CapturedOutput output) {
+        runner.withPropertyValues(name + "=secret").run(context ->
+                assertThat(output.getAll().lines().filter(line -> line.contains('"' + name + '"')))
+                        .singleElement().asString().contains(remedy).doesNotContain("secret"));
+    }
+
+    @Test
+    void actuatorsOwnPropertiesAreNotLogged(CapturedOutput output) {
+        withVariables(Map.of("MANAGEMENT_HEALTH_REDISLOCK_ENABLED", "true"))
+                .withPropertyValues("management.endpoint.redislocks.enabled=true",
+                        "management.endpoint.redislocks.access=read-only",
+                        "management.endpoint.redislocks.cache.time-to-live=1s",
+                        "management.observations.enable.redislock=false", "management.metrics.enable.redislock=false")
+                .run(context -> {
+                    assertThat(context).hasNotFailed();
+                    assertThat(output.getAll()).doesNotContain("does not configure locks");
+                });
+    }
+
+    @ParameterizedTest
+    @CsvSource({"key-prefix, büro:", "key-prefix, à:", "key-prefix, 锁:", "key-prefix, 🔒:", "instance-name, büro",
+        "name, büro"})
+    void utf8InAPropertiesFileIsKeptAndLogged(String name, String text, CapturedOutput output) throws IOException {
+        PropertySource<?> file = new PropertiesPropertySourceLoader()
+                .load("file", new ByteArrayResource(("redislock." + name + "=" + text).getBytes(UTF_8))).get(0);
+
+        runner.withInitializer(context -> context.getEnvironment().getPropertySources().addFirst(file)).run(context -> {
+            RedisLockProperties bound = context.getBean(RedisLockProperties.class);
+            assertThat(Stream.of(bound.keyPrefix(), bound.instanceName(), bound.name()))
+                    .contains(new String(text.getBytes(UTF_8), ISO_8859_1));
+            assertThat(output.getAll().lines().filter(line -> line.contains("redislock." + name + " is")))
+                    .singleElement().asString().contains("wrong encoding", "ISO-8859-1", "YAML");
+        });
+    }
+
+    @ParameterizedTest
+    @CsvSource({"auto-renew, true, is the maximum hold", "auto-renew, off, is the maximum hold",
+        "wait-at-most, false, Write a duration", "replicas, yes, Write a number"})
+    void switchForAnAmountStopsTheStartAndSaysWhy(String name, String value, String remedy) {
+        runner.withPropertyValues("redislock." + name + "=" + value).run(context -> assertThat(context).getFailure()
+                .rootCause().hasMessageContainingAll("redislock." + name, "not a switch", remedy));
+    }
+
+    @Test
+    void yamlBooleanForTheMaximumHoldStopsTheStartAndSaysWhy() {
+        withVariables(Map.of("redislock.auto-renew", true)).run(context ->
+                assertThat(context).getFailure().rootCause().hasMessageContaining("is the maximum hold"));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"foreign, false, true", "foreign, true, false", "lettuce, false, false", "none, false, false"})
+    void tracingThatCannotBeSwitchedOffIsLogged(String kind, boolean observe, boolean logged, CapturedOutput output) {
+        Tracing tracing = switch (kind) {
+            case "foreign" -> springDatasTracing();
+            case "lettuce" -> new MicrometerTracing(ObservationRegistry.create(), "redis");
+            default -> Tracing.disabled();
+        };
+        runner.withPropertyValues("redislock.observe-commands=" + observe)
+                .withBean(ClientResources.class, () -> ClientResources.builder().tracing(tracing).build(),
+                        definition -> definition.setDestroyMethodName("shutdown"))
+                .run(context -> {
+                    assertThat(context).hasNotFailed();
+                    assertThat(output.getAll().contains("redislock.observe-commands=false has no effect"))
+                            .isEqualTo(logged);
+                });
+    }
+
+    /** Boot 4 no longer has the adapter, so other tracing stands for it there. */
+    private static Tracing springDatasTracing() {
+        String adapter = "org.springframework.data.redis.connection.lettuce.observability.MicrometerTracingAdapter";
+        if (!ClassUtils.isPresent(adapter, null)) {
+            return mock(Tracing.class, delegatesTo(new MicrometerTracing(ObservationRegistry.create(), "redis")));
+        }
+        return (Tracing) BeanUtils.instantiateClass(ClassUtils.getConstructorIfAvailable(
+                ClassUtils.resolveClassName(adapter, null), ObservationRegistry.class, String.class),
+                ObservationRegistry.create(), "redis");
     }
 
     private ApplicationContextRunner withVariables(Map<String, Object> variables) {

@@ -12,6 +12,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.transaction.reactive.TransactionContext;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import reactor.util.context.ContextView;
 
 /** Warns of locks that are acquired inside a transaction, once for each transactional method and lock name. */
@@ -29,16 +30,33 @@ public final class EnclosingTransactions {
         this.keyPrefix = keyPrefix;
     }
 
+    /** Must be called on the subscribing thread, to which a JDBC or JPA transaction is bound. */
     public void warnIfInside(ContextView context, String key, LockOptions options) {
-        TransactionContext transaction = context.getOrDefault(TransactionContext.class, null);
-        if (transaction == null || !transaction.isActualTransactionActive() || isHeldAround(context, key)) {
-            return;
+        TransactionContext reactive = context.getOrDefault(TransactionContext.class, null);
+        if (reactive != null && reactive.isActualTransactionActive()) {
+            warn(context, key, options,
+                    Objects.requireNonNullElse(reactive.getCurrentTransactionName(), "a TransactionalOperator"),
+                    "Acquire the lock first and begin the transaction inside it.");
+        } else if (isInThreadBoundTransaction()) {
+            warn(context, key, options, Objects.requireNonNullElse(
+                            TransactionSynchronizationManager.getCurrentTransactionName(), "a TransactionTemplate"),
+                    "Work that is passed to the lock runs on another thread, outside this JDBC or JPA transaction, so "
+                            + "its writes survive a rollback. Acquire the lock first, outside any transaction: "
+                            + "withLockCallable(key, lock -> bean.transactionalMethod()).");
         }
-        String place = Objects.requireNonNullElse(transaction.getCurrentTransactionName(), "a TransactionalOperator");
-        if (reported.size() < MAX_WARNINGS && reported.add(List.of(place, options.name()))) {
+    }
+
+    /** The transaction still counts as active in the listeners that run after it, but its synchronization does not. */
+    private static boolean isInThreadBoundTransaction() {
+        return TransactionSynchronizationManager.isActualTransactionActive()
+                && TransactionSynchronizationManager.isSynchronizationActive();
+    }
+
+    private void warn(ContextView context, String key, LockOptions options, String place, String remedy) {
+        if (!isHeldAround(context, key) && reported.size() < MAX_WARNINGS
+                && reported.add(List.of(place, options.name()))) {
             LOG.warn("The lock " + WireText.shown(key) + " is acquired inside the transaction of " + place
-                    + ", which commits after the lock is released, so the next holder may read stale data. "
-                    + "Acquire the lock first and begin the transaction inside it.");
+                    + ", which commits after the lock is released, so the next holder may read stale data. " + remedy);
         }
     }
 
