@@ -41,7 +41,7 @@ import reactor.util.context.ContextView;
  *   c            asked -- held, given back        asked -- held: all
  * </pre>
  *
- * <p>The first key goes alone, because calls for the same keys meet there. Two calls that ask for the others at once may
+ * <p>The first key goes alone, because calls for the same keys meet there. Two calls that ask for the rest at once may
  * each get some, and one must then wait until the other has given its share back. So a call without the time for that
  * asks for one key after the other: of two such calls, the one that gets their first common key wins.
  *
