@@ -21,7 +21,7 @@ import reactor.core.publisher.Mono;
 
 /**
  * An application that answers each command on its standard input with one line. It runs on every version, so it uses
- * only the API of the first release, except for the kinds "read" and "permit".
+ * only the API of the first release, except for the kinds "read" and "permit" and the command "holder".
  */
 final class Peer {
 
@@ -68,6 +68,7 @@ final class Peer {
             case "token" -> Mono.just(held.get(key).fencingToken().orElseThrow());
             case "extend" -> held.get(key).extend(NEVER);
             case "release" -> held.remove(key).release();
+            case "holder" -> locks.inspect(key).map(info -> info.holders().get(0).instance().orElse("unknown"));
             case "increment" -> Flux.range(0, Integer.parseInt(words[3]))
                     .flatMap(round -> locks.withLock(key, options(words[2]), lock -> increment(key)), 4)
                     .count();

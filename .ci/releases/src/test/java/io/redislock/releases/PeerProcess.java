@@ -36,6 +36,10 @@ final class PeerProcess {
         return version;
     }
 
+    long pid() {
+        return process.pid();
+    }
+
     String call(Object... words) {
         send(words);
         return reply();

@@ -72,6 +72,10 @@ class RollingUpgradeTest {
         return withCurrent(PEERS.stream().filter(peer -> peer.version().sharesAndQueues()));
     }
 
+    static Stream<Arguments> namingPairs() {
+        return withCurrent(PEERS.stream().filter(peer -> peer.version().namesHolders()));
+    }
+
     private static Stream<Arguments> withCurrent(Stream<PeerProcess> peers) {
         return peers.filter(peer -> peer != current)
                 .flatMap(release -> Stream.of(arguments(release, current), arguments(current, release)));
@@ -235,6 +239,16 @@ class RollingUpgradeTest {
         awaitBehindReaders(secondCurrent);
 
         assertServedInOrder(later, secondCurrent);
+    }
+
+    @ParameterizedTest
+    @MethodSource("namingPairs")
+    void holderIsNamedToTheOtherVersion(PeerProcess holder, PeerProcess other) {
+        assertThat(holder.call("try", key, "plain")).isEqualTo("acquired");
+
+        Await.until("the holder is named", () -> other.call("holder", key).endsWith(":" + holder.pid()));
+
+        assertThat(holder.call("release", key)).isEqualTo("true");
     }
 
     private void awaitBehindReaders(PeerProcess writer) {

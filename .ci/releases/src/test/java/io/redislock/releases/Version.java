@@ -32,6 +32,11 @@ record Version(String name, List<Path> jars) {
         return !List.of("cb78e67", "06a383b").contains(name);
     }
 
+    /** Whether it writes and reads the notes that name a lock's holder. */
+    boolean namesHolders() {
+        return sharesAndQueues() && !name.equals("53df8da");
+    }
+
     /** The class path of these tests, with this version in place of the current one. */
     String classPath() {
         return Stream.concat(jars.stream(), ownClassPath().filter(entry -> !isPublished(entry)))
