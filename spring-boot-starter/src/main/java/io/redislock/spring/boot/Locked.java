@@ -33,8 +33,11 @@ import org.springframework.aot.hint.annotation.Reflective;
  * <p>A suspending function runs in the coroutine context of its caller, and a {@code Flow} in that of its collector.
  * The lock is released after their {@code finally} blocks, also when they are cancelled.
  *
- * <p>A mistake in the annotation fails the creation of the bean, which is the start of the application unless the bean
- * is lazy. A key that cannot be made from the arguments fails that call with an {@code IllegalArgumentException}.
+ * <p>The annotation may also stand on a method of an interface or a superclass, or on an annotation of your own. A
+ * mistake in it, or a bean that would run the method unlocked, fails the creation of the bean, which is the start of
+ * the application unless the bean is lazy.
+ *
+ * <p>A key that cannot be made from the arguments fails that call with an {@code IllegalArgumentException}.
  *
  * <p>Durations are written as {@code 30s} or {@code PT30S}, and may be placeholders: {@code ${orders.lock-expiry}}.
  * What is not set is as in {@link io.redislock.reactor.ReactiveRedisLocks#defaults()}.

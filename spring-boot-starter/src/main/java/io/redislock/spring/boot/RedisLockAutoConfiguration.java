@@ -18,7 +18,6 @@ import io.redislock.spring.boot.internal.connection.LocksConnection;
 import io.redislock.spring.boot.internal.connection.OwnLettuce;
 import io.redislock.spring.boot.internal.connection.ReplicasCheck;
 import io.redislock.spring.boot.internal.connection.SpringRedisLocks;
-import io.redislock.spring.boot.internal.locked.LockedMethodsConfiguration;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.LazyInitializationExcludeFilter;
@@ -53,7 +52,7 @@ import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactor
 @ConditionalOnClass({LettuceConnectionFactory.class, RedisClient.class})
 @Conditional(OnSwitch.Enabled.class)
 @EnableConfigurationProperties(RedisLockProperties.class)
-@Import(LockedMethodsConfiguration.class)
+@Import(LockedAutoConfiguration.class) // for a test that imports this class alone
 @ImportRuntimeHints(LettuceSource.Hints.class)
 public class RedisLockAutoConfiguration {
 

@@ -4,6 +4,7 @@ import java.net.http.HttpResponse;
 import java.util.List;
 
 import io.redislock.reactor.ReactiveRedisLocks;
+import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.ConfigurableApplicationContext;
@@ -54,15 +55,16 @@ public class AheadOfTimeService {
 
     static class Payments {
 
-        private final ReactiveRedisLocks locks;
+        private final ObjectProvider<ReactiveRedisLocks> provider; // there are none when locks are disabled
 
-        Payments(ReactiveRedisLocks locks) {
-            this.locks = locks;
+        Payments(ObjectProvider<ReactiveRedisLocks> provider) {
+            this.provider = provider;
         }
 
         /** Whether the order is locked. The order "busy" wants its lock once more. */
         @Locked(value = "'order:' + #order.id", waitAtMost = "${wait}")
         Mono<Boolean> pay(Order order) {
+            ReactiveRedisLocks locks = provider.getObject();
             String key = "order:" + order.id();
             return order.id().equals("busy") ? locks.withLock(key, locks.defaults().noWait(), lock -> Mono.just(true))
                     : locks.query(key).hasElement();

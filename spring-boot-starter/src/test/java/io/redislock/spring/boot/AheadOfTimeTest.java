@@ -28,14 +28,14 @@ class AheadOfTimeTest {
 
     @Test
     void locksWorkInAnApplicationThatWasProcessedAheadOfTime() throws Exception {
-        SpringApplicationAotProcessor.main(new String[] {AheadOfTimeService.class.getName(),
-                in("sources"), in("resources"), in("classes"), "io.redislock", "test"});
+        process("--redislock.enabled=true");
 
         StringBuilder hints = new StringBuilder();
         for (Path file : generated("resources", ".json")) {
             hints.append(Files.readString(file));
         }
-        assertThat(hints).contains("AheadOfTimeService$Order\"", "createRedisURIAndApplySettings");
+        assertThat(hints).contains("AheadOfTimeService$Order\"", "createRedisURIAndApplySettings",
+                "JdkDynamicAopProxy");
 
         compile();
         assertThat(run("--spring.data.redis.url=" + RedisServer.shared().uri(), "--wait=0s"))
@@ -43,6 +43,22 @@ class AheadOfTimeTest {
                         "/orders/7: 200 true",
                         "/orders/busy: 409 {",
                         "/actuator/redislocks/order:7: 200 {\"locked\":false");
+    }
+
+    @Test
+    void applicationThatWasProcessedWithoutLocksStartsOnlyWithoutThem() throws Exception {
+        process("--redislock.enabled=false");
+        compile();
+        String redis = "--spring.data.redis.url=" + RedisServer.shared().uri();
+
+        assertThat(run(redis, "--redislock.enabled=true")).doesNotContain("/orders/7")
+                .contains("Payments.pay cannot work", "Build it again with redislock.enabled=true");
+        assertThat(run(redis, "--redislock.enabled=false")).contains("/orders/7: ");
+    }
+
+    private void process(String property) throws Exception {
+        SpringApplicationAotProcessor.main(new String[] {AheadOfTimeService.class.getName(),
+                in("sources"), in("resources"), in("classes"), "io.redislock", "test", property});
     }
 
     private void compile() throws IOException {

@@ -35,7 +35,7 @@ class LockedMistakesTest {
                     @Locked("'key'")
                     void work() {
                     }
-                }, "returns void", "Return a Mono or a Flux"),
+                }, "returns void", "withLockCallable(key, lock -> work()).block()"),
                 arguments(new Object() {
                     @Locked("'key'")
                     CompletableFuture<String> work() {
@@ -134,7 +134,8 @@ class LockedMistakesTest {
         Contexts.on(RedisServer.shared()).withBean(Blocking.class).run(context -> {
             assertThat(context).hasFailed();
             assertThat(new LocksNotStartedFailureAnalyzer().analyze(context.getStartupFailure()).getAction())
-                    .isEqualTo("Return a Mono or a Flux, or make it a suspending function.");
+                    .startsWith("If the work blocks, replace @Locked with locks.withLockCallable(")
+                    .endsWith("only if it never blocks.");
         });
     }
 

@@ -26,6 +26,12 @@ public record ResultType(ReactiveAdapter adapter) {
                 && type.isInstance(result) ? new ResultType(adapter) : null;
     }
 
+    /** Whether the method may have a result of such a type. */
+    public static boolean mayBeLazy(Method method) {
+        return KotlinDetector.isSuspendingFunction(method)
+                || ReactiveAdapterRegistry.getSharedInstance().getAdapter(method.getReturnType()) != null;
+    }
+
     public boolean isFlow() {
         return adapter.getReactiveType().getName().equals("kotlinx.coroutines.flow.Flow");
     }

@@ -3,7 +3,6 @@ package io.redislock.spring.boot.internal.locked;
 import java.lang.reflect.Method;
 
 import io.redislock.spring.boot.Locked;
-import io.redislock.spring.boot.internal.advice.ProxyConfiguration;
 import org.springframework.aot.hint.BindingReflectionHintsRegistrar;
 import org.springframework.aot.hint.ReflectionHints;
 import org.springframework.aot.hint.annotation.SimpleReflectiveProcessor;
@@ -15,6 +14,5 @@ public final class LockedArguments extends SimpleReflectiveProcessor {
     protected void registerMethodHint(ReflectionHints hints, Method method) {
         super.registerMethodHint(hints, method);
         new BindingReflectionHintsRegistrar().registerReflectionHints(hints, method.getGenericParameterTypes());
-        hints.registerField(ProxyConfiguration.jdkProxyField());
     }
 }

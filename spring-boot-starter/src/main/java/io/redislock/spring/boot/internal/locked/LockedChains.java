@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.internal.locked;
 
+import java.io.Serializable;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -7,14 +8,14 @@ import java.util.List;
 import java.util.Objects;
 
 import io.redislock.spring.boot.Locked;
-import io.redislock.spring.boot.internal.advice.ProxyConfiguration;
-import io.redislock.spring.boot.internal.advice.ProxyPostProcessor;
+import io.redislock.spring.boot.internal.advice.Proxies;
 import io.redislock.spring.boot.internal.advice.RepeatableInvocation;
 import io.redislock.spring.boot.internal.advice.Tether;
 import io.redislock.spring.boot.internal.transaction.GuardedTransactionInterceptor;
+import io.redislock.spring.boot.internal.transaction.TransactionAdvice;
 import org.aopalliance.intercept.MethodInterceptor;
+import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
-import org.springframework.aop.Advisor;
 import org.springframework.aop.ProxyMethodInvocation;
 import org.springframework.aop.framework.Advised;
 import org.springframework.aop.framework.AdvisedSupport;
@@ -22,58 +23,50 @@ import org.springframework.aop.framework.AdvisorChainFactory;
 import org.springframework.aop.interceptor.ExposeInvocationInterceptor;
 
 /**
- * Makes the whole advice chain of a {@link Locked} method one interceptor, which runs it in a
+ * Builds the advice chains of a proxy that has locks or transactions, and leaves its advisors as they are. Transactions
+ * get their guard. The whole chain of a {@link Locked} method becomes one interceptor, which runs it in a
  * {@link RepeatableInvocation}. Spring caches the chain and asks again whenever advice is added, so nothing can get in
  * front of that interceptor, as it could with an advisor.
  */
-final class LockedChains implements AdvisorChainFactory {
-
-    private final LockedMethods methods;
-    private final AdvisorChainFactory original;
-
-    private LockedChains(LockedMethods methods, AdvisorChainFactory original) {
-        this.methods = methods;
-        this.original = original;
-    }
+record LockedChains(AdvisorChainFactory original) implements AdvisorChainFactory, Serializable {
 
     @Override
     public List<Object> getInterceptorsAndDynamicInterceptionAdvice(
             Advised proxy, Method method, @Nullable Class<?> targetClass) {
-        List<Object> advice =
-                new ArrayList<>(original.getInterceptorsAndDynamicInterceptionAdvice(proxy, method, targetClass));
-        int lock = advice.indexOf(methods.getAdvice());
+        List<Object> advice = new ArrayList<>(original.getInterceptorsAndDynamicInterceptionAdvice(
+                TransactionAdvice.guarded(proxy), method, targetClass));
+        int lock = indexOfLock(advice);
         if (lock < 0) {
             return advice;
         }
+        Class<?> type = targetClass == null ? method.getDeclaringClass() : targetClass;
+        LockedMethod locked = ((Placeholder) advice.get(lock)).lockOf(method, type);
+        advice.replaceAll(next -> next instanceof GuardedTransactionInterceptor transaction
+                ? transaction.whenBlocking(locked::warnOfBlockingTransaction) : next);
         // Never past other advice: authorization or a retry may rely on being outside the lock.
         if (lock > 0 && advice.get(lock - 1) instanceof GuardedTransactionInterceptor) {
             Collections.swap(advice, lock - 1, lock);
             lock--;
         }
-        Class<?> type = targetClass == null ? method.getDeclaringClass() : targetClass;
         List<Object> chain = new ArrayList<>(advice.subList(0, lock));
-        chain.add(methods.of(method, type));
+        chain.add(locked);
         chain.addAll(tethered(advice.subList(lock + 1, advice.size())));
-        MethodInterceptor whole = call -> new RepeatableInvocation((ProxyMethodInvocation) call, type, chain).proceed();
-        return List.of(whole);
+        return List.of(new Whole(type, chain));
     }
 
-    /** Locks a call on a proxy whose chains could not be replaced. The advice ahead of the lock has run already. */
-    static Object takeOver(LockedMethods methods, ProxyMethodInvocation call) {
-        Class<?> type = Objects.requireNonNull(call.getThis()).getClass();
-        LockedMethod method = methods.of(call.getMethod(), type);
-        List<Object> advice = ProxyConfiguration.of(call.getProxy())
-                .getInterceptorsAndDynamicInterceptionAdvice(call.getMethod(), type);
-        int lock = advice.indexOf(methods.getAdvice());
-        if (advice.subList(0, lock).stream().anyMatch(outer -> outer != ExposeInvocationInterceptor.INSTANCE)) {
-            method.warnings().warn("its proxy is frozen or opaque, so outer advice may skip the lock on a retry",
-                    "Use an ordinary proxy, or call withLock in the method.");
-        }
-        return method.invoke(new RepeatableInvocation(call, type, tethered(advice.subList(lock + 1, advice.size()))));
+    /** Whether the chain that this proxy would run for the method has a lock in it. */
+    static boolean locks(AdvisedSupport proxy, Method method) {
+        return proxy.getInterceptorsAndDynamicInterceptionAdvice(method, proxy.getTargetClass()).stream()
+                .anyMatch(advice -> advice instanceof Whole || advice instanceof Placeholder);
+    }
+
+    private static int indexOfLock(List<Object> advice) {
+        return advice.stream().map(Placeholder.class::isInstance).toList().indexOf(true);
     }
 
     /** Ends each stretch of other advice, which begins at the lock or at a transaction, with a tether. */
-    private static List<Object> tethered(List<Object> inner) {
+    private static List<Object> tethered(List<Object> advice) {
+        List<Object> inner = advice.stream().filter(next -> !(next instanceof Placeholder)).toList(); // added twice
         List<Object> chain = new ArrayList<>();
         for (int index = 0; index < inner.size(); index++) {
             chain.add(inner.get(index));
@@ -88,21 +81,43 @@ final class LockedChains implements AdvisorChainFactory {
         return index < advice.size() && !(advice.get(index) instanceof GuardedTransactionInterceptor);
     }
 
-    /** Installs the factory in every proxy that has locked methods. */
-    static final class Installer extends ProxyPostProcessor {
+    private record Whole(Class<?> type, List<Object> chain) implements MethodInterceptor {
 
         @Override
-        public int getOrder() {
-            return HIGHEST_PRECEDENCE + 1; // as soon as the proxy exists, before anything can wrap or call it
+        public @Nullable Object invoke(MethodInvocation call) throws Throwable {
+            return new RepeatableInvocation((ProxyMethodInvocation) call, type, chain).proceed();
+        }
+    }
+
+    /** Marks the place of the lock in a chain. It runs only in a proxy whose chains could not be replaced. */
+    static final class Placeholder implements MethodInterceptor {
+
+        private final LockedMethods methods;
+
+        Placeholder(LockedMethods methods) {
+            this.methods = methods;
         }
 
+        /** The advice ahead of the lock has run already. */
         @Override
-        protected void process(Advised proxy, Advisor advisor, String beanName) {
-            if (advisor instanceof LockedMethods methods && !proxy.isFrozen()) {
-                AdvisedSupport configuration = ProxyConfiguration.of(proxy);
-                configuration.setAdvisorChainFactory(new LockedChains(methods, configuration.getAdvisorChainFactory()));
-                configuration.replaceAdvisor(advisor, advisor); // drops the cached chains
+        public Object invoke(MethodInvocation invocation) {
+            ProxyMethodInvocation call = (ProxyMethodInvocation) invocation;
+            AdvisedSupport proxy = Objects.requireNonNull(Proxies.configuration(call.getProxy()), "a Spring proxy");
+            Object target = call.getThis();
+            Class<?> type = target == null ? call.getMethod().getDeclaringClass() : target.getClass();
+            LockedMethod method = lockOf(call.getMethod(), type);
+            List<Object> advice = proxy.getInterceptorsAndDynamicInterceptionAdvice(call.getMethod(), type);
+            int lock = indexOfLock(advice);
+            if (advice.subList(0, lock).stream().anyMatch(outer -> outer != ExposeInvocationInterceptor.INSTANCE)) {
+                method.warnings().warn("its proxy is frozen or no bean, so outer advice may skip the lock on a retry",
+                        "Use an ordinary proxy, or call withLock in the method.");
             }
+            return method.invoke(
+                    new RepeatableInvocation(call, type, tethered(advice.subList(lock + 1, advice.size()))));
+        }
+
+        LockedMethod lockOf(Method method, Class<?> type) {
+            return Objects.requireNonNull(methods.of(method, type), "matched by the pointcut");
         }
     }
 }

@@ -17,8 +17,6 @@ import io.redislock.spring.boot.internal.LocksNotStartedException;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.DefaultParameterNameDiscoverer;
 import org.springframework.core.ParameterNameDiscoverer;
-import org.springframework.core.annotation.MergedAnnotations;
-import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 import org.springframework.core.convert.TypeDescriptor;
 import org.springframework.expression.EvaluationContext;
 import org.springframework.expression.Expression;
@@ -59,13 +57,12 @@ final class LockedKey {
      * @param several whether a collection or an array stands for its elements, as in {@link Locked#keys()}
      * @throws LocksNotStartedException when it could never be a key
      */
-    LockedKey(Method method, String text, boolean several, LockedWarnings warnings) {
+    LockedKey(Method method, Method annotated, String text, boolean several, LockedWarnings warnings) {
         this.method = method;
         this.several = several;
         this.warnings = warnings;
         this.names = names(method);
-        this.annotatedNames = MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY).get(Locked.class)
-                .getSource() instanceof Method annotated ? names(annotated) : names;
+        this.annotatedNames = names(annotated);
         this.positions = positions();
         SpelExpression parsed;
         try {

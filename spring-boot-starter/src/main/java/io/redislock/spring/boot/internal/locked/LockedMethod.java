@@ -41,7 +41,7 @@ import reactor.core.publisher.Mono;
 /** A method with {@link Locked}: what the annotation says, checked, and the lock around each call. */
 final class LockedMethod implements MethodInterceptor {
 
-    private static final int NOT_OVERRIDABLE = Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL;
+    static final int NOT_OVERRIDABLE = Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL;
     /** The default of {@link Locked#permits()}. Not 0 or -1, which someone might write to mean none or unlimited. */
     private static final int PERMITS_NOT_SET = Integer.MIN_VALUE;
     private static final Pattern WITHOUT_UNIT = Pattern.compile("\\+?0*[1-9]\\d*");
@@ -63,8 +63,10 @@ final class LockedMethod implements MethodInterceptor {
      * @param placeholders resolves those in a text
      * @throws LocksNotStartedException when the method cannot be locked, or the annotation has a mistake
      */
-    LockedMethod(Method method, Locked locked, Supplier<ReactiveRedisLocks> locks, UnaryOperator<String> placeholders) {
-        this.method = method;
+    LockedMethod(
+            LockedDeclaration declaration, Supplier<ReactiveRedisLocks> locks, UnaryOperator<String> placeholders) {
+        Locked locked = declaration.locked();
+        this.method = declaration.method();
         this.locks = SingletonSupplier.of(locks);
         this.placeholders = placeholders;
         this.warnings = new LockedWarnings(method);
@@ -75,7 +77,9 @@ final class LockedMethod implements MethodInterceptor {
         if (!suspending && (adapter == null || !adapter.getDescriptor().isDeferred())) {
             throw refused(method, "the method returns " + method.getReturnType().getSimpleName()
                             + ", and waiting for the lock would block its caller",
-                    "Return a Mono or a Flux, or make it a suspending function.", null);
+                    "If the work blocks, replace @Locked with locks.withLockCallable(key, lock -> work()).block(): "
+                            + "inside a Mono it would block an event loop. Return a Mono or a Flux, or make it a "
+                            + "suspending function, only if it never blocks.", null);
         }
         if ((method.getModifiers() & NOT_OVERRIDABLE) != 0) {
             throw refused(method, "the method is private, static or final, so Spring cannot put a lock around it",
@@ -90,7 +94,7 @@ final class LockedMethod implements MethodInterceptor {
                     "Write a fixed name, or set redislock.name.");
         }
         this.severalKeys = locked.keys().length > 0;
-        this.keys = parseKeys(locked);
+        this.keys = parseKeys(locked, declaration.annotated());
         if (!Boolean.getBoolean(AbstractAotProcessor.AOT_PROCESSING)) { // properties may be set later
             Duration atLeast = options(locked, LockOptions.defaults()).holdAtLeast(); // refuses bad values now
             if (skipIfBusy) {
@@ -105,13 +109,13 @@ final class LockedMethod implements MethodInterceptor {
                 + " cannot work: " + why + ".", action, cause);
     }
 
-    private List<LockedKey> parseKeys(Locked locked) {
+    private List<LockedKey> parseKeys(Locked locked, Method annotated) {
         if (severalKeys != locked.value().isEmpty()) {
             throw refused(method, severalKeys ? "it has both value and keys" : "it has no key",
                     "Write either @Locked(\"'order:' + #id\") or @Locked(keys = {\"#from\", \"#to\"}).", null);
         }
         return Arrays.stream(severalKeys ? locked.keys() : new String[] {locked.value()})
-                .map(text -> new LockedKey(method, text, severalKeys, warnings)).toList();
+                .map(text -> new LockedKey(method, annotated, text, severalKeys, warnings)).toList();
     }
 
     private LockOptions options(Locked locked, LockOptions defaults) {
@@ -160,57 +164,72 @@ final class LockedMethod implements MethodInterceptor {
         return warnings;
     }
 
+    void warnOfBlockingTransaction() {
+        warnings.warn("its transaction manager blocks, as those of JDBC and JPA do, so the transaction may run on an "
+                        + "event loop, and it ends before the result is subscribed to",
+                "Make it a plain @Transactional method without @Locked, and call it in "
+                        + "locks.withLockCallable(key, lock -> bean.method()).");
+    }
+
     /** What the caller gets instead of the method's own result. Each subscription locks, and calls the method. */
     @Override
     public Object invoke(MethodInvocation call) {
         RepeatableInvocation invocation = (RepeatableInvocation) call;
-        @Nullable Object[] arguments = invocation.getArguments();
         ResultType type = adapter == null ? null : new ResultType(adapter);
         if (type != null && !suspending && !type.isFlow()) {
             return type.fromPublisher(adapter.isMultiValue()
-                    ? many(arguments, lock -> call(invocation, adapter))
-                    : one(arguments, lock -> ResultType.single(call(invocation, adapter))));
+                    ? many(invocation, lock -> call(invocation, adapter))
+                    : one(invocation, lock -> ResultType.single(call(invocation, adapter))));
         }
-        LockedCoroutine coroutine = new LockedCoroutine(invocation, work -> many(arguments, work));
+        LockedCoroutine coroutine = new LockedCoroutine(invocation, work -> many(invocation, work));
         if (type != null && type.isFlow()) {
             return suspending ? coroutine.suspendingFlow() : coroutine.flow();
         }
         return coroutine.suspending(adapter != null && adapter.isMultiValue());
     }
 
-    private Mono<Object> one(@Nullable Object[] arguments, Function<RedisLock, Mono<?>> body) {
-        return Mono.defer(() -> {
+    private Mono<Object> one(MethodInvocation call, Function<RedisLock, Mono<?>> body) {
+        @Nullable Object[] arguments = call.getArguments();
+        return Mono.deferContextual(context -> {
+            Delegation delegation = Delegation.of(call, context);
+            LockOptions chosen = delegation.applyTo(options.get());
             Work<Mono<?>> work = new Work<>(body);
-            Mono<Object> result = severalKeys ? GuardedWork.one(acquireAll(arguments), options.get(), work)
-                    : locks.get().withLock(keys.get(0).of(arguments).get(0), options.get(), work);
-            return skipIfBusy ? result.onErrorComplete(work::wasKeptOut) : result;
+            Mono<Object> result = severalKeys ? GuardedWork.one(acquireAll(arguments, chosen), chosen, work)
+                    : locks.get().withLock(keys.get(0).of(arguments).get(0), chosen, work);
+            return delegation.passOn(skipIfBusy ? result.onErrorComplete(work::wasKeptOut) : result);
         });
     }
 
-    private Flux<Object> many(@Nullable Object[] arguments, Function<RedisLock, Publisher<?>> body) {
-        return Flux.defer(() -> {
+    private Flux<Object> many(MethodInvocation call, Function<RedisLock, Publisher<?>> body) {
+        @Nullable Object[] arguments = call.getArguments();
+        return Flux.deferContextual(context -> {
+            Delegation delegation = Delegation.of(call, context);
+            LockOptions chosen = delegation.applyTo(options.get());
             Work<Publisher<?>> work = new Work<>(body);
-            Flux<Object> result = severalKeys ? GuardedWork.many(acquireAll(arguments), options.get(), work)
-                    : locks.get().withLockMany(keys.get(0).of(arguments).get(0), options.get(), work);
-            return skipIfBusy ? result.onErrorComplete(work::wasKeptOut) : result;
+            Flux<Object> result = severalKeys ? GuardedWork.many(acquireAll(arguments, chosen), chosen, work)
+                    : locks.get().withLockMany(keys.get(0).of(arguments).get(0), chosen, work);
+            return delegation.passOn(skipIfBusy ? result.onErrorComplete(work::wasKeptOut) : result);
         });
     }
 
     /** A coroutine waits for the release of all keys, so it needs the lock that stands for them, not the map. */
-    private Mono<RedisLock> acquireAll(@Nullable Object[] arguments) {
+    private Mono<RedisLock> acquireAll(@Nullable Object[] arguments, LockOptions chosen) {
         List<String> all = keys.stream().flatMap(key -> key.of(arguments).stream()).toList();
         if (all.isEmpty()) {
             throw new IllegalArgumentException("The keys of @Locked on " + ClassUtils.getQualifiedMethodName(method)
                     + " are empty, so there is nothing to lock. Check for that before the call.");
         }
-        return SeveralKeys.acquireOrFail(locks.get(), all, options.get().aroundWork());
+        return SeveralKeys.acquireOrFail(locks.get(), all, chosen.aroundWork());
     }
 
     /** Goes on to the method, through the advice that follows. */
     private static Publisher<Object> call(RepeatableInvocation invocation, ReactiveAdapter adapter) {
         return Tether.anchor(invocation, rest -> {
             try {
-                return adapter.toPublisher(rest.proceed());
+                Object result = rest.proceed();
+                // Advice goes by the interface, so it may make a Flux of a Mono that is declared as a Publisher.
+                return result instanceof Publisher<?> && !adapter.getReactiveType().isInstance(result)
+                        ? Flux.from((Publisher<?>) result) : adapter.toPublisher(result);
             } catch (Throwable thrown) {
                 return Mono.error(thrown);
             }

@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import org.springframework.aop.ProxyMethodInvocation;
 import org.springframework.core.KotlinDetector;
-import org.springframework.transaction.interceptor.TransactionInterceptor;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
@@ -22,41 +22,60 @@ import reactor.util.context.ContextView;
 /** Spring's transaction advice, with the two halves of a {@link GuardedTransaction} directly outside and inside it. */
 public final class GuardedTransactionInterceptor implements MethodInterceptor {
 
-    private final TransactionInterceptor transactions;
+    private final MethodInterceptor transactions;
+    private final Runnable onBlocking;
 
-    GuardedTransactionInterceptor(TransactionInterceptor transactions) {
+    GuardedTransactionInterceptor(MethodInterceptor transactions, Runnable onBlocking) {
         this.transactions = transactions;
+        this.onBlocking = onBlocking;
+    }
+
+    /** A copy that reports each call of a reactive method whose transaction is bound to a thread. */
+    public GuardedTransactionInterceptor whenBlocking(Runnable report) {
+        return new GuardedTransactionInterceptor(transactions, report);
     }
 
     @Override
     public @Nullable Object invoke(MethodInvocation invocation) throws Throwable {
-        Body body = new Body((ProxyMethodInvocation) invocation);
-        Object result = transactions.invoke(body);
+        if (!ResultType.mayBeLazy(invocation.getMethod())) {
+            return transactions.invoke(invocation);
+        }
+        Call call = new Call(invocation.getMethod());
+        Object result = transactions.invoke(new Body((ProxyMethodInvocation) invocation, call));
+        call.returned = true;
         // Only a reactive transaction calls the method later; any other is over by now.
-        ResultType type = body.called ? null : ResultType.of(invocation.getMethod(), result);
+        ResultType type = call.proceeded ? null : ResultType.of(invocation.getMethod(), result);
         if (result == null || type == null) {
             return result;
         }
         if (type.isFlow()) {
             return ConditionalFlow.of(result, context -> WorkScope.currentOrBlocking(context) != null,
-                    flow -> Flux.deferContextual(context -> body.guard(flow, type, context)));
+                    flow -> Flux.deferContextual(context -> call.guard(flow, type, context)));
         }
         Publisher<Object> transaction = type.adapter().toPublisher(result);
         return type.fromPublisher(type.adapter().isMultiValue()
-                ? Flux.deferContextual(context -> body.guard(transaction, type, context))
-                : Mono.deferContextual(context -> ResultType.single(body.guard(transaction, type, context))));
+                ? Flux.deferContextual(context -> call.guard(transaction, type, context))
+                : Mono.deferContextual(context -> ResultType.single(call.guard(transaction, type, context))));
     }
 
-    /** Not a second interceptor, because Spring skips inner interceptors when a transaction is resubscribed. */
-    private static final class Body implements MethodInvocation {
+    /** What the copies of one invocation share. */
+    private final class Call {
 
-        private final ProxyMethodInvocation invocation;
-        private volatile boolean called;
+        private final Method method;
+        private volatile boolean proceeded;
+        private volatile boolean returned;
         /** Set once the transaction is subscribed to under a lock. Until then, the method is left alone. */
         private volatile @Nullable ResultType guarded;
 
-        Body(ProxyMethodInvocation invocation) {
-            this.invocation = invocation;
+        Call(Method method) {
+            this.method = method;
+        }
+
+        void proceeding() {
+            proceeded = true;
+            if (!returned && TransactionSynchronizationManager.isActualTransactionActive()) {
+                onBlocking.run();
+            }
         }
 
         Publisher<Object> guard(Publisher<Object> transaction, ResultType type, ContextView context) {
@@ -65,21 +84,28 @@ public final class GuardedTransactionInterceptor implements MethodInterceptor {
                 return transaction;
             }
             guarded = type;
-            return GuardedTransaction.around(transaction, getMethod(), scope);
+            return GuardedTransaction.around(transaction, method, scope);
         }
+    }
+
+    /**
+     * Not a second interceptor, because Spring skips inner interceptors when a transaction is resubscribed. It offers
+     * all that the invocation does, since a subclass of Spring's advice may use that.
+     */
+    private record Body(ProxyMethodInvocation invocation, Call call) implements ProxyMethodInvocation {
 
         @Override
         public @Nullable Object proceed() throws Throwable {
-            called = true;
-            ResultType type = guarded;
+            call.proceeding();
+            ResultType type = call.guarded;
             if (type == null) {
                 return invocation.proceed();
             }
-            Flux<Object> body = Flux.defer(() -> Tether.anchor(invocation, rest -> call(rest, type)));
+            Flux<Object> body = Flux.defer(() -> Tether.anchor(invocation, rest -> run(rest, type)));
             return type.fromPublisher(Flux.deferContextual(context -> GuardedTransaction.body(body, context)));
         }
 
-        private static Publisher<Object> call(MethodInvocation rest, ResultType type) {
+        private static Publisher<Object> run(MethodInvocation rest, ResultType type) {
             if (KotlinDetector.isSuspendingFunction(rest.getMethod())) {
                 return CoroutineAdvice.heldSuspending(rest);
             }
@@ -115,6 +141,36 @@ public final class GuardedTransactionInterceptor implements MethodInterceptor {
         @Override
         public AccessibleObject getStaticPart() {
             return invocation.getStaticPart();
+        }
+
+        @Override
+        public Object getProxy() {
+            return invocation.getProxy();
+        }
+
+        @Override
+        public MethodInvocation invocableClone() {
+            return new Body((ProxyMethodInvocation) invocation.invocableClone(), call);
+        }
+
+        @Override
+        public MethodInvocation invocableClone(Object... arguments) {
+            return new Body((ProxyMethodInvocation) invocation.invocableClone(arguments), call);
+        }
+
+        @Override
+        public void setArguments(Object... arguments) {
+            invocation.setArguments(arguments);
+        }
+
+        @Override
+        public void setUserAttribute(String key, @Nullable Object value) {
+            invocation.setUserAttribute(key, value);
+        }
+
+        @Override
+        public @Nullable Object getUserAttribute(String key) {
+            return invocation.getUserAttribute(key);
         }
     }
 }

@@ -111,7 +111,7 @@ class LockedKeyTest {
     void positionComesBeforeANameInTheInterface(CapturedOutput log) {
         Method move = ClassUtils.getMethod(Renaming.class, "move", String.class, String.class);
 
-        assertThat(new LockedKey(move, "#a1", false, new LockedWarnings(move)).of(new Object[] {"x", "y"}))
+        assertThat(key(move, "#a1", false).of(new Object[] {"x", "y"}))
                 .containsExactly("y");
         assertThat(log).contains("is #a0 of the annotated method");
     }
@@ -120,7 +120,7 @@ class LockedKeyTest {
     void positionComesBeforeAnEarlierParameterOfThatName(CapturedOutput log) {
         Method swap = ClassUtils.getMethod(Renaming.class, "swap", String.class, String.class);
 
-        assertThat(new LockedKey(swap, "#p1 + #p2", false, new LockedWarnings(swap)).of(new Object[] {"x", "y"}))
+        assertThat(key(swap, "#p1 + #p2", false).of(new Object[] {"x", "y"}))
                 .containsExactly("yy");
         assertThat(log).contains("#p1 is read as #a1");
     }
@@ -171,11 +171,16 @@ class LockedKeyTest {
     }
 
     private static LockedKey keys(String expression) {
-        return new LockedKey(PAY, expression, true, new LockedWarnings(PAY));
+        return key(PAY, expression, true);
     }
 
     private static LockedKey key(String expression) {
-        return new LockedKey(PAY, expression, false, new LockedWarnings(PAY));
+        return key(PAY, expression, false);
+    }
+
+    private static LockedKey key(Method method, String expression, boolean several) {
+        Method annotated = LockedDeclaration.in(Renaming.class).get(method).annotated();
+        return new LockedKey(method, annotated, expression, several, new LockedWarnings(method));
     }
 
     interface Orders {

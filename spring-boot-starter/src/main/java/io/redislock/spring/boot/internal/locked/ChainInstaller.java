@@ -1,0 +1,63 @@
+package io.redislock.spring.boot.internal.locked;
+
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.spring.boot.internal.advice.Proxies;
+import io.redislock.spring.boot.internal.transaction.TransactionAdvice;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import org.springframework.aop.Advisor;
+import org.springframework.aop.framework.AdvisedSupport;
+import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostProcessor;
+import org.springframework.core.Ordered;
+
+/**
+ * Installs {@link LockedChains} in every proxy that has locks or transactions. An advisor could not do its work: the
+ * application chooses the order of the transaction advice, and Spring Data builds its own proxies.
+ */
+final class ChainInstaller implements SmartInstantiationAwareBeanPostProcessor, Ordered {
+
+    private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
+
+    private final int order;
+
+    ChainInstaller(int order) {
+        this.order = order;
+    }
+
+    @Override
+    public int getOrder() {
+        return order;
+    }
+
+    /** In a circular reference, this is the only callback that sees the proxy. */
+    @Override
+    public Object getEarlyBeanReference(Object bean, String beanName) {
+        return postProcessAfterInitialization(bean, beanName);
+    }
+
+    @Override
+    public Object postProcessAfterInitialization(Object bean, String beanName) {
+        for (Object layer : Proxies.layers(bean)) {
+            AdvisedSupport proxy = Proxies.configuration(layer);
+            if (proxy != null && !(proxy.getAdvisorChainFactory() instanceof LockedChains)) {
+                install(proxy, beanName);
+            }
+        }
+        return bean;
+    }
+
+    private void install(AdvisedSupport proxy, String beanName) {
+        for (Advisor advisor : proxy.getAdvisors()) {
+            boolean transactional = TransactionAdvice.isIn(advisor);
+            if (!proxy.isFrozen() && (transactional || advisor instanceof LockedMethods)) {
+                proxy.setAdvisorChainFactory(new LockedChains(proxy.getAdvisorChainFactory()));
+                proxy.replaceAdvisor(advisor, advisor); // drops the cached chains
+                return;
+            }
+            if (transactional && order == LOWEST_PRECEDENCE) { // the last visit, so that it is said once
+                LOG.warn("Locks cannot wait for the transactions of the bean '" + beanName + "', because its "
+                        + "proxy is frozen. Use finishOnCancel for work that calls it.");
+            }
+        }
+    }
+}

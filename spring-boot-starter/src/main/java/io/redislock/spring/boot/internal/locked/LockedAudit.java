@@ -1,0 +1,165 @@
+package io.redislock.spring.boot.internal.locked;
+
+import java.lang.reflect.Method;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
+
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.spring.boot.Locked;
+import io.redislock.spring.boot.internal.LocksNotStartedException;
+import io.redislock.spring.boot.internal.advice.Proxies;
+import io.redislock.spring.boot.internal.locked.WrittenLocks.Refusal;
+import org.jspecify.annotations.Nullable;
+import org.springframework.aop.framework.AopInfrastructureBean;
+import org.springframework.beans.factory.BeanFactoryUtils;
+import org.springframework.beans.factory.FactoryBean;
+import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.beans.factory.config.AutowireCapableBeanFactory;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostProcessor;
+import org.springframework.core.Ordered;
+
+/**
+ * Fails the creation of a bean that would run a {@link Locked} method without its lock.
+ *
+ * <p>It is {@link AopInfrastructureBean} so that Spring leaves it out, together with the auto-proxy creator, when it
+ * creates the bare target of a proxy that exists already.
+ */
+public final class LockedAudit implements SmartInstantiationAwareBeanPostProcessor, SmartInitializingSingleton,
+        AopInfrastructureBean, Ordered {
+
+    private final WrittenLocks written = new WrittenLocks();
+    /** Beans in creation that have locked methods, in case a post-processor hides them in a wrapper. */
+    private final Map<String, Class<?>> created = new ConcurrentHashMap<>();
+    /** Beans in a circular reference. Their proxy is made early, and later callbacks get the bare object. */
+    private final Set<String> exposedEarly = ConcurrentHashMap.newKeySet();
+    /** Beans with locked methods that have passed. */
+    private final Map<String, Passed> passed = new ConcurrentHashMap<>();
+    private final ConfigurableListableBeanFactory beans;
+    private final boolean enabled;
+    /** Until then, the locks bean may still be registered. */
+    private volatile boolean started;
+
+    /** @param target the class of the object inside all proxies */
+    private record Passed(Class<?> target, Method method) {
+    }
+
+    public LockedAudit(ConfigurableListableBeanFactory beans, boolean enabled) {
+        this.beans = beans;
+        this.enabled = enabled;
+    }
+
+    /** Directly after the proxy is made and its chains are installed, before anything can hide it. */
+    @Override
+    public int getOrder() {
+        return HIGHEST_PRECEDENCE + 2;
+    }
+
+    @Override
+    public Object getEarlyBeanReference(Object bean, String name) {
+        exposedEarly.add(name);
+        audit(name, bean, null);
+        return bean;
+    }
+
+    @Override
+    public Object postProcessBeforeInitialization(Object bean, String name) {
+        if (enabled && !written.in(bean.getClass()).isEmpty()) {
+            created.put(name, bean.getClass());
+        }
+        return bean;
+    }
+
+    @Override
+    public Object postProcessAfterInitialization(Object bean, String name) {
+        Class<?> original = created.remove(name);
+        // With this suffix, Spring only initializes an object that is no bean, such as a test.
+        if (!exposedEarly.remove(name) && !name.endsWith(AutowireCapableBeanFactory.ORIGINAL_INSTANCE_SUFFIX)) {
+            audit(name, bean, original);
+        }
+        return bean;
+    }
+
+    /** Also reaches the singletons that no post-processor has seen: the ready-made ones and the early ones. */
+    @Override
+    public void afterSingletonsInstantiated() {
+        if (!enabled) {
+            return;
+        }
+        for (String name : beans.getSingletonNames()) {
+            Object bean = beans.getSingleton(name);
+            if (bean != null) {
+                auditFinished(name, bean);
+            }
+            if (bean instanceof FactoryBean<?> factory && hasLockedProduct(name) && factory.isSingleton()) {
+                auditFinished(name, beans.getBean(name));
+            }
+        }
+        started = true;
+        passed.forEach((name, bean) -> requireLocksBean(name, bean.method()));
+    }
+
+    private boolean hasLockedProduct(String name) {
+        Class<?> product = beans.getType(name, false);
+        return product != null && !written.in(product).isEmpty();
+    }
+
+    /** A wrapper that has hidden a bean since it passed is taken to call the proxy that it was given. */
+    private void auditFinished(String name, Object bean) {
+        Passed before = passed.get(name);
+        if (before == null || Proxies.layers(bean).stream().anyMatch(layer -> layer.getClass() == before.target())) {
+            audit(name, bean, null);
+        }
+    }
+
+    private void audit(String name, Object bean, @Nullable Class<?> original) {
+        if (!enabled) {
+            return;
+        }
+        List<Object> layers = Proxies.layers(bean);
+        List<Class<?>> types = Stream.concat(layers.stream().map(Object::getClass), Stream.ofNullable(original))
+                .filter(type -> !written.in(type).isEmpty()).distinct().toList();
+        if (types.isEmpty() || layers.stream().anyMatch(Mocks::isMock)) {
+            return;
+        }
+        for (Class<?> type : types) {
+            refusal(new ExposedBean(layers), type).ifPresent(refusal -> refuse(name, refusal));
+        }
+        Method locked = written.in(types.get(0)).methods().get(0);
+        passed.put(name, new Passed(layers.get(layers.size() - 1).getClass(), locked));
+        if (started) {
+            requireLocksBean(name, locked);
+        }
+    }
+
+    private Optional<Refusal> refusal(ExposedBean bean, Class<?> type) {
+        WrittenLocks.Found found = written.in(type);
+        if (!found.mistakes().isEmpty()) {
+            return found.mistakes().stream().findFirst();
+        }
+        if (!beans.containsBean(LockedMethodsConfiguration.ADVISOR)) {
+            return Optional.of(new Refusal(found.methods().get(0),
+                    "redislock.enabled was false when the application was processed ahead of time",
+                    "Build it again with redislock.enabled=true."));
+        }
+        return found.methods().stream().flatMap(method -> bean.gap(method, type).stream()).findFirst();
+    }
+
+    private void requireLocksBean(String name, Method locked) {
+        if (BeanFactoryUtils.beanNamesForTypeIncludingAncestors(beans, ReactiveRedisLocks.class).length == 0) {
+            refuse(name, new Refusal(locked, "there is no ReactiveRedisLocks bean",
+                    "Add the dependency spring-boot-starter-data-redis-reactive and have one primary "
+                            + "RedisConnectionFactory, or define that bean yourself. To run without locks, set "
+                            + "redislock.enabled=false."));
+        }
+    }
+
+    private static void refuse(String name, Refusal refusal) {
+        throw new LocksNotStartedException("@Locked on " + refusal.place() + " cannot work in the bean '" + name
+                + "': " + refusal.cause() + ".", refusal.remedy(), null);
+    }
+}

@@ -1,0 +1,67 @@
+package io.redislock.spring.boot.internal.locked;
+
+import java.lang.reflect.Method;
+import java.lang.reflect.Proxy;
+import java.util.LinkedHashMap;
+import java.util.Map;
+import java.util.Objects;
+
+import io.redislock.spring.boot.Locked;
+import org.springframework.aop.support.AopUtils;
+import org.springframework.core.BridgeMethodResolver;
+import org.springframework.core.annotation.MergedAnnotation;
+import org.springframework.core.annotation.MergedAnnotations;
+import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
+import org.springframework.util.ClassUtils;
+
+/**
+ * The {@link Locked} that applies to a method of a class. It is found as Spring finds {@code @Transactional}: on the
+ * most specific method, or else on one that this implements.
+ *
+ * @param method the most specific one that has parameter names and generic types
+ * @param annotated the one on which the annotation is written
+ */
+record LockedDeclaration(Method method, Method annotated, Locked locked) {
+
+    /** Those of a class, by {@link #implementation}. */
+    static Map<Method, LockedDeclaration> in(Class<?> type) {
+        Map<Method, LockedDeclaration> found = new LinkedHashMap<>();
+        for (Method method : Methods.of(type)) {
+            if (annotation(method).isPresent() && !Methods.isGenerated(method)) {
+                found.computeIfAbsent(implementation(method, type), specific -> of(specific, method));
+            }
+        }
+        return found;
+    }
+
+    /** The same method for every way of calling it: through an interface, a superclass or a bridge. */
+    static Method implementation(Method method, Class<?> type) {
+        if (Proxy.isProxyClass(type) || ClassUtils.isLambdaClass(type)) { // their own methods tell nothing
+            Method called = BridgeMethodResolver.findBridgedMethod(method);
+            return Methods.of(type).stream()
+                    .filter(other -> !other.isBridge() && Methods.areSame(called, other, type))
+                    .reduce((one, other) -> refines(other, one) ? other : one).orElse(called);
+        }
+        // Twice, because an inherited bridge may lead to a method that is overridden.
+        return AopUtils.getMostSpecificMethod(AopUtils.getMostSpecificMethod(method, type), type);
+    }
+
+    private static boolean refines(Method one, Method other) {
+        return one.getReturnType() == other.getReturnType()
+                ? other.getDeclaringClass().isAssignableFrom(one.getDeclaringClass())
+                : other.getReturnType().isAssignableFrom(one.getReturnType());
+    }
+
+    /** Spring does not see that Kotlin's {@code run(long)} implements {@code run(T)}, so the latter is the fallback. */
+    private static LockedDeclaration of(Method specific, Method fallback) {
+        MergedAnnotation<Locked> own = annotation(specific);
+        MergedAnnotation<Locked> locked = own.isPresent() ? own : annotation(fallback);
+        Method annotated = (Method) Objects.requireNonNull(locked.getSource());
+        return new LockedDeclaration(specific.isBridge() ? fallback : specific,
+                annotated.isBridge() ? fallback : annotated, locked.synthesize());
+    }
+
+    private static MergedAnnotation<Locked> annotation(Method method) {
+        return MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY).get(Locked.class);
+    }
+}

@@ -1,0 +1,99 @@
+package io.redislock.spring.boot.internal.locked;
+
+import java.lang.reflect.Method;
+import java.lang.reflect.Modifier;
+import java.lang.reflect.Proxy;
+import java.util.Arrays;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+
+import org.springframework.core.KotlinDetector;
+import org.springframework.core.KotlinReflectionParameterNameDiscoverer;
+import org.springframework.core.ResolvableType;
+import org.springframework.util.ClassUtils;
+
+/** What reflection tells about the methods of a class. Knows nothing of annotations. */
+final class Methods {
+
+    private Methods() {
+    }
+
+    /** The class, its superclasses, then all interfaces. Leaves out what cannot have been annotated by a user. */
+    static Set<Class<?>> hierarchy(Class<?> type) {
+        Set<Class<?>> types = new LinkedHashSet<>();
+        for (Class<?> next = ClassUtils.getUserClass(type); next != null; next = next.getSuperclass()) {
+            types.add(next);
+        }
+        List.copyOf(types).forEach(next -> addInterfaces(next, types));
+        types.removeIf(next -> next == Object.class || next == Proxy.class || Proxy.isProxyClass(next)
+                || ClassUtils.isLambdaClass(next));
+        return types;
+    }
+
+    private static void addInterfaces(Class<?> type, Set<Class<?>> types) {
+        for (Class<?> next : type.getInterfaces()) {
+            if (types.add(next)) {
+                addInterfaces(next, types);
+            }
+        }
+    }
+
+    /** All methods of the {@link #hierarchy}, also overridden ones. */
+    static List<Method> of(Class<?> type) {
+        return hierarchy(type).stream().flatMap(Methods::declaredBy).toList();
+    }
+
+    private static Stream<Method> declaredBy(Class<?> type) {
+        try {
+            return Arrays.stream(type.getDeclaredMethods());
+        } catch (LinkageError unreadable) { // the audit reads the class file instead
+            return Stream.empty();
+        }
+    }
+
+    /** Whether calls of the two methods on an instance of {@code type} run the same code. */
+    static boolean areSame(Method one, Method other, Class<?> type) {
+        if (!one.getName().equals(other.getName()) || one.getParameterCount() != other.getParameterCount()) {
+            return false;
+        }
+        if (one.getDeclaringClass() == other.getDeclaringClass() || !isVirtual(one) || !isVirtual(other)) {
+            return one.equals(other);
+        }
+        return IntStream.range(0, one.getParameterCount()).allMatch(index ->
+                one.getParameterTypes()[index] == other.getParameterTypes()[index]
+                        || fills(one, other, index, type) || fills(other, one, index, type));
+    }
+
+    private static boolean isVirtual(Method method) {
+        return (method.getModifiers() & (Modifier.PRIVATE | Modifier.STATIC)) == 0;
+    }
+
+    /** Whether a parameter has the type that a generic one stands for. Kotlin fills in primitives. */
+    private static boolean fills(Method method, Method generic, int index, Class<?> type) {
+        if (generic.getGenericParameterTypes()[index] instanceof Class) {
+            return false;
+        }
+        Class<?> own = ResolvableType.forMethodParameter(method, index, type).toClass();
+        return ResolvableType.forMethodParameter(generic, index, type).toClass()
+                == (KotlinDetector.isKotlinType(method.getDeclaringClass())
+                        ? ClassUtils.resolvePrimitiveIfNecessary(own) : own);
+    }
+
+    /** Whether a compiler made this method as a way to another one, whose annotations it has copied. */
+    static boolean isGenerated(Method method) {
+        return method.isBridge() || method.isSynthetic() && Modifier.isStatic(method.getModifiers())
+                || isJvmOverload(method);
+    }
+
+    /** {@code @JvmOverloads} is not retained. Its methods are final, and no functions to Kotlin's own reflection. */
+    private static boolean isJvmOverload(Method method) {
+        return Modifier.isFinal(method.getModifiers()) && !Modifier.isStatic(method.getModifiers())
+                && KotlinDetector.isKotlinReflectPresent() && KotlinDetector.isKotlinType(method.getDeclaringClass())
+                && declaredBy(method.getDeclaringClass())
+                        .anyMatch(other -> other.getName().equals(method.getName() + "$default"))
+                && new KotlinReflectionParameterNameDiscoverer().getParameterNames(method) == null;
+    }
+}

@@ -1,0 +1,39 @@
+package io.redislock.spring.boot.internal.locked;
+
+import java.lang.reflect.Method;
+
+import org.springframework.util.ClassUtils;
+
+/** Recognizes the mocks and spies of Mockito and MockK, without depending on either. */
+final class Mocks {
+
+    private Mocks() {
+    }
+
+    static boolean isMock(Object bean) {
+        return isOfMockito(bean) || isOfMockK(bean);
+    }
+
+    private static boolean isOfMockito(Object bean) {
+        try {
+            Method details = load("org.mockito.Mockito").getMethod("mockingDetails", Object.class);
+            return (Boolean) details.getReturnType().getMethod("isMock").invoke(details.invoke(null, bean));
+        } catch (ReflectiveOperationException absent) {
+            return false;
+        }
+    }
+
+    private static boolean isOfMockK(Object bean) {
+        try {
+            Method isMock = load("io.mockk.MockKKt").getMethod("isMockKMock", Object.class,
+                    boolean.class, boolean.class, boolean.class, boolean.class, boolean.class);
+            return (Boolean) isMock.invoke(null, bean, true, true, false, false, false); // a mock or a spy
+        } catch (ReflectiveOperationException absent) {
+            return false;
+        }
+    }
+
+    private static Class<?> load(String name) throws ClassNotFoundException {
+        return ClassUtils.forName(name, null);
+    }
+}
