@@ -19,6 +19,11 @@ import org.springframework.aop.target.AbstractBeanFactoryBasedTargetSource;
  */
 record ExposedBean(List<Object> layers) {
 
+    /** The object inside all proxies, as far as they can be looked into. */
+    Object target() {
+        return layers.get(layers.size() - 1);
+    }
+
     /** Why a call could run this method of {@code owner} without its lock; empty if none could. */
     Optional<Refusal> gap(Method written, Class<?> owner) {
         Object bean = layers.get(0);

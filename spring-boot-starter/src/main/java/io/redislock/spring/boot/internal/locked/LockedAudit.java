@@ -37,15 +37,14 @@ public final class LockedAudit implements SmartInstantiationAwareBeanPostProcess
     private final Map<String, Class<?>> created = new ConcurrentHashMap<>();
     /** Beans in a circular reference. Their proxy is made early, and later callbacks get the bare object. */
     private final Set<String> exposedEarly = ConcurrentHashMap.newKeySet();
-    /** Beans with locked methods that have passed. */
+    /** Beans with locked methods that have passed while the application starts. */
     private final Map<String, Passed> passed = new ConcurrentHashMap<>();
     private final ConfigurableListableBeanFactory beans;
     private final boolean enabled;
     /** Until then, the locks bean may still be registered. */
     private volatile boolean started;
 
-    /** @param target the class of the object inside all proxies */
-    private record Passed(Class<?> target, Method method) {
+    private record Passed(ExposedBean bean, Method method) {
     }
 
     public LockedAudit(ConfigurableListableBeanFactory beans, boolean enabled) {
@@ -100,7 +99,8 @@ public final class LockedAudit implements SmartInstantiationAwareBeanPostProcess
             }
         }
         started = true;
-        passed.forEach((name, bean) -> requireLocksBean(name, bean.method()));
+        passed.forEach(this::requireLocksBean);
+        passed.clear();
     }
 
     private boolean hasLockedProduct(String name) {
@@ -111,7 +111,7 @@ public final class LockedAudit implements SmartInstantiationAwareBeanPostProcess
     /** A wrapper that has hidden a bean since it passed is taken to call the proxy that it was given. */
     private void auditFinished(String name, Object bean) {
         Passed before = passed.get(name);
-        if (before == null || Proxies.layers(bean).stream().anyMatch(layer -> layer.getClass() == before.target())) {
+        if (before == null || new ExposedBean(Proxies.layers(bean)).target() == before.bean().target()) {
             audit(name, bean, null);
         }
     }
@@ -123,16 +123,20 @@ public final class LockedAudit implements SmartInstantiationAwareBeanPostProcess
         List<Object> layers = Proxies.layers(bean);
         List<Class<?>> types = Stream.concat(layers.stream().map(Object::getClass), Stream.ofNullable(original))
                 .filter(type -> !written.in(type).isEmpty()).distinct().toList();
-        if (types.isEmpty() || layers.stream().anyMatch(Mocks::isMock)) {
+        if (types.isEmpty()) {
             return;
         }
-        for (Class<?> type : types) {
-            refusal(new ExposedBean(layers), type).ifPresent(refusal -> refuse(name, refusal));
+        ExposedBean exposed = new ExposedBean(layers);
+        Optional<Refusal> refusal = types.stream().flatMap(type -> refusal(exposed, type).stream()).findFirst();
+        if (refusal.isPresent()) {
+            refuseUnlessMock(name, exposed, refusal.get());
+            return;
         }
-        Method locked = written.in(types.get(0)).methods().get(0);
-        passed.put(name, new Passed(layers.get(layers.size() - 1).getClass(), locked));
+        Passed sound = new Passed(exposed, written.in(types.get(0)).methods().get(0));
         if (started) {
-            requireLocksBean(name, locked);
+            requireLocksBean(name, sound);
+        } else {
+            passed.put(name, sound);
         }
     }
 
@@ -149,17 +153,20 @@ public final class LockedAudit implements SmartInstantiationAwareBeanPostProcess
         return found.methods().stream().flatMap(method -> bean.gap(method, type).stream()).findFirst();
     }
 
-    private void requireLocksBean(String name, Method locked) {
+    private void requireLocksBean(String name, Passed sound) {
         if (BeanFactoryUtils.beanNamesForTypeIncludingAncestors(beans, ReactiveRedisLocks.class).length == 0) {
-            refuse(name, new Refusal(locked, "there is no ReactiveRedisLocks bean",
+            refuseUnlessMock(name, sound.bean(), new Refusal(sound.method(), "there is no ReactiveRedisLocks bean",
                     "Add the dependency spring-boot-starter-data-redis-reactive and have one primary "
                             + "RedisConnectionFactory, or define that bean yourself. To run without locks, set "
                             + "redislock.enabled=false."));
         }
     }
 
-    private static void refuse(String name, Refusal refusal) {
-        throw new LocksNotStartedException("@Locked on " + refusal.place() + " cannot work in the bean '" + name
-                + "': " + refusal.cause() + ".", refusal.remedy(), null);
+    /** Asks last, because asking starts the mocking library. */
+    private static void refuseUnlessMock(String name, ExposedBean bean, Refusal refusal) {
+        if (bean.layers().stream().noneMatch(Mocks::isMock)) {
+            throw new LocksNotStartedException("@Locked on " + refusal.place() + " cannot work in the bean '" + name
+                    + "': " + refusal.cause() + ".", refusal.remedy(), null);
+        }
     }
 }
