@@ -6,7 +6,7 @@ import java.time.Duration;
  * Receives the events of locks. Every method does nothing by default.
  *
  * <p>Methods are called on the thread on which the event occurs, often an event loop: they must not block. What they
- * throw is logged and changes nothing.
+ * throw is logged and changes nothing. The work under a lost lock is cancelled without waiting for {@link #lost}.
  *
  * <pre>
  *   attempts:  busyAttempt*, then one of  acquired | notAcquired | unavailable | abandoned

@@ -28,6 +28,10 @@ record Acquisition(LockEnvironment environment, LockOptions options, Waiter wait
     @Override
     public Mono<RedisLock> run() {
         return Mono.deferContextual(context -> {
+            WorkScope own = WorkScope.ofAcquisition(context);
+            if (own != null) {
+                own.servedBy(environment.clock());
+            }
             boolean nested = WorkScope.encloses(context);
             if (WorkScope.isTerm(context)) {
                 Candidacy.endWhen(context, () -> environment.closing().refusesLock(nested));

@@ -12,11 +12,15 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.lettuce.LettuceFencedStore;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.OwnConnections;
+import io.redislock.reactor.internal.operator.MonoSignalOn;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.Threads;
+import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.work.CallerSignals;
 import java.time.Duration;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 
@@ -24,6 +28,7 @@ import reactor.core.scheduler.Scheduler;
 final class DefaultFencedWrites implements FencedWrites {
 
     private static final Duration TIMEOUT = LockOptions.defaults().commandTimeout();
+    private static final Threads THREADS = Time.SYSTEM.threads();
 
     private final LettuceFencedStore store;
     private final @Nullable Scheduler scheduler;
@@ -34,7 +39,8 @@ final class DefaultFencedWrites implements FencedWrites {
         this.timeout = timeout;
         this.store = store;
         this.scheduler = scheduler;
-        this.closing = store.close().cache();
+        Disposable retained = THREADS.retain();
+        this.closing = new MonoSignalOn<>(store.close().doOnTerminate(retained::dispose).cache(), THREADS);
     }
 
     static FencedWrites on(OwnConnections own) {
@@ -90,7 +96,7 @@ final class DefaultFencedWrites implements FencedWrites {
     private Mono<Boolean> accepted(DestinationKey destination, Mono<FencedReply> writing) {
         Mono<Boolean> accepted = writing.map(reply -> reply == FencedReply.ACCEPTED)
                 .onErrorMap(StoreFailure.class, failure -> unavailable(destination, failure));
-        return CallerSignals.publishedOn(scheduler, accepted);
+        return CallerSignals.publishedOn(scheduler, new MonoSignalOn<>(accepted, THREADS));
     }
 
     private static Throwable unavailable(DestinationKey destination, StoreFailure failure) {

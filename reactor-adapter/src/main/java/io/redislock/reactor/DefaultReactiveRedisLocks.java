@@ -17,6 +17,7 @@ import io.redislock.reactor.internal.holding.Notes;
 import io.redislock.reactor.internal.inspection.Inspection;
 import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
+import io.redislock.reactor.internal.operator.MonoSignalOn;
 import io.redislock.reactor.internal.store.Admission;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Deadlines;
@@ -30,6 +31,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 import reactor.util.context.ContextView;
@@ -62,9 +64,11 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.defaults = settings.defaults();
         requireSupported(defaults);
         this.lowLevel = new LowLevelOperations(environment, table, defaults);
+        Disposable threads = time.threads().retain();
         this.closing = phases.close(settings.drainTimeout(), settings.closeTimeout(), table::dismiss)
                 .then(Mono.defer(environment.store()::close))
                 .doOnTerminate(environment.deadlines()::close)
+                .doOnTerminate(threads::dispose)
                 .cache();
         this.holds = new LocalHolds(table);
         settings.listeners().forEach(holds::attach);
@@ -125,13 +129,13 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     @Override
     public Mono<LockInfo> inspect(String key) {
         LockKey lockKey = lockKey(key);
-        return environment.detached(() -> new Inspection(environment, table, lockKey, defaults));
+        return environment.detached(lockKey, () -> new Inspection(environment, table, lockKey, defaults));
     }
 
     @Override
     public Mono<Boolean> revoke(String key) {
         LockKey lockKey = lockKey(key);
-        return environment.scheduled(Mono.fromSupplier(() -> holds.revoke(lockKey)));
+        return environment.scheduled(lockKey, Mono.fromSupplier(() -> holds.revoke(lockKey)));
     }
 
     @Override
@@ -152,7 +156,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
 
     @Override
     public Mono<Void> close() {
-        return CallerSignals.publishedOn(null, closing);
+        return CallerSignals.publishedOn(null, new MonoSignalOn<>(closing, environment.clock().threads()));
     }
 
     /** Everything that may acquire a lock runs inside the {@link MonoDiscardOnCancel}. */
@@ -162,7 +166,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         if (options.isFenced()) {
             lockKey.companion(); // throws if the key cannot have one
         }
-        return environment.detached(() -> new Acquisition(environment, options,
+        return environment.detached(lockKey, () -> new Acquisition(environment, options,
                 new Waiter(environment, table, lockKey, options, emptyWhenBusy), scheduler));
     }
 

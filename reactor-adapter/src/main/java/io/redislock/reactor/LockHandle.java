@@ -115,14 +115,14 @@ final class LockHandle implements Grant {
     @Override
     public Mono<Boolean> extend(Duration expiry) {
         Duration asked = Expiry.onTheWire("expiry", expiry);
-        return held.environment().scheduled(keepReachable(new SubscribedFirst<>(context -> hasLeft()
+        return held.environment().scheduled(lockKey(), keepReachable(new SubscribedFirst<>(context -> hasLeft()
                 || held.isRevoked() ? answered(false)
                 : held.extend(asked, held.options().commandTimeout(), false, context))));
     }
 
     @Override
     public Mono<Boolean> release() {
-        Mono<Boolean> released = held.environment().scheduled(new SubscribedFirst<>(this::releaseStep)
+        Mono<Boolean> released = held.environment().scheduled(lockKey(), new SubscribedFirst<>(this::releaseStep)
                 .map(outcome -> outcome == Release.Outcome.DELETED && (hasLeft() || !held.isRevoked())));
         if (held.environment().scheduler() != null) {
             released = released.onErrorReturn(false); // a scheduler that was shut down

@@ -8,7 +8,6 @@ import io.lettuce.core.cluster.RedisClusterClient;
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.Expiry;
-import io.redislock.internal.lease.LeaseClock;
 import io.redislock.internal.lease.Quorum;
 import io.redislock.internal.protocol.HolderNote;
 import io.redislock.internal.protocol.LockKey;
@@ -24,6 +23,8 @@ import io.redislock.reactor.internal.lettuce.connection.OwnConnections;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.quorum.QuorumLockStore;
+import io.redislock.reactor.internal.time.LibraryThreads;
+import io.redislock.reactor.internal.time.Time;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -37,7 +38,6 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
-import reactor.core.scheduler.Schedulers;
 
 /** Collects the settings and connects. */
 final class LocksBuilder implements ReactiveRedisLocks.Builder {
@@ -204,7 +204,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
         OwnConnections own = access.apply(this);
         Consumer<ReactiveRedisLocks> closing = unwanted -> unwanted.close().subscribe();
         return servers.isEmpty() ? own.opening(() -> preparing(own), closing, signals)
-                : OwnConnections.closed(closing, signals, this::connectingToMajority);
+                : OwnConnections.forCaller(closing, signals, this::connectingToMajority);
     }
 
     private OwnConnections.Use<ReactiveRedisLocks> preparing(OwnConnections own) {
@@ -215,7 +215,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
     private Mono<ReactiveRedisLocks> connectingToMajority() {
         List<OwnConnection> all = servers.stream().map(this::independent).toList();
         all.forEach(OwnConnections::requireAutoReconnect);
-        return Mono.fromCallable(LocksBuilder::tokens).subscribeOn(Schedulers.boundedElastic()).flatMap(tokens -> {
+        return Mono.fromCallable(LocksBuilder::tokens).subscribeOn(LibraryThreads.connecting()).flatMap(tokens -> {
             LockStore store = new QuorumLockStore(all.stream().map(own -> {
                 OwnConnections.Use<LockStore> use = use(tokens, each -> each);
                 return use.on(own.connectingLater(use::opened));
@@ -223,7 +223,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
             ReactiveRedisLocks made = locks(store, tokens, all.get(0));
             Duration timeout = Collections.max(List.of(CONNECTING, defaults.commandTimeout()));
             LockKey unused = LockKey.of(keyPrefix, OwnConnection.UNUSED_KEY);
-            Mono<Void> refused = Mono.delay(CONNECTING_CHECK)
+            Mono<Void> refused = Time.SYSTEM.delay(CONNECTING_CHECK)
                     .mapNotNull(tick -> store.unreachable(unused, timeout)).repeat().next().flatMap(Mono::error);
             return Mono.firstWithSignal(store.query(unused, timeout), refused)
                     .then(Mono.just(made))
@@ -262,7 +262,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
     }
 
     private ReactiveRedisLocks locks(LockStore store, OwnerTokens tokens, OwnConnections own) {
-        return new DefaultReactiveRedisLocks(store, tokens, LeaseClock.system(),
+        return new DefaultReactiveRedisLocks(store, tokens, Time.SYSTEM,
                 scheduler == null ? own.signalScheduler() : scheduler, settings());
     }
 

@@ -43,7 +43,7 @@ final class LowLevelOperations {
 
     Mono<Boolean> take(LockKey key, String value, Duration expiry) {
         requireReplicasSupported();
-        return environment.detached(() -> new Taking(key, value, expiry));
+        return environment.detached(key, () -> new Taking(key, value, expiry));
     }
 
     /**
@@ -131,7 +131,7 @@ final class LowLevelOperations {
     }
 
     Mono<Boolean> release(LockKey key, String value) {
-        return environment.detached(() -> new Releasing(key, value));
+        return environment.detached(key, () -> new Releasing(key, value));
     }
 
     /** A cancel does not stop the release. */
@@ -169,7 +169,7 @@ final class LowLevelOperations {
 
     Mono<Boolean> extend(LockKey key, String value, Duration expiry) {
         requireReplicasSupported();
-        return environment.scheduled(ifOpen(key, Mono.defer(() -> {
+        return environment.scheduled(key, ifOpen(key, Mono.defer(() -> {
             Validity ifDone = Validity.ofCommandSentNow(environment.clock(), expiry);
             Supplier<Duration> left = environment.countdown(timeout);
             return environment.store().extend(key, value, expiry, timeout).flatMap(answer -> {
@@ -196,7 +196,7 @@ final class LowLevelOperations {
     }
 
     Mono<String> query(LockKey key) {
-        return environment.detached(() -> new Querying(key));
+        return environment.detached(key, () -> new Querying(key));
     }
 
     /** Goes ahead of acquisitions that wait for the window, because health checks are queries. */

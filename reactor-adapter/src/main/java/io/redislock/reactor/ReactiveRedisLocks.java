@@ -41,10 +41,10 @@ import reactor.core.scheduler.Scheduler;
  * have taken is released in the background. With {@link #take}, whose value is the caller's, the key is released only
  * if it was certainly taken.
  *
- * <p><b>Threads.</b> Replies arrive on Lettuce's event loop, timeouts and the ends of delays on
- * {@link reactor.core.scheduler.Schedulers#parallel()}. Blocking or CPU-heavy work there stops every other lock: use
- * {@link #withLockCallable(String, LockCallable)}, which also keeps the lock until the function has returned. In a long
- * burst, results arrive on {@link reactor.core.scheduler.Schedulers#single()}.
+ * <p><b>Threads.</b> Work and subscribers start on Lettuce's event loop. Timeouts, losses and the results of a burst
+ * arrive on the library's own threads. None of these may block: use {@link #withLockCallable(String, LockCallable)},
+ * which also keeps the lock until the function has returned. Leases are renewed and timed by a thread that runs no
+ * other code, so busy schedulers elsewhere in the application do not affect them.
  *
  * <p><b>Versions.</b> Methods that are added to this interface or its {@link Builder} have default bodies. Unit tests
  * can use {@code InMemoryLocks}, from {@code reactive-redis-lock-test}.

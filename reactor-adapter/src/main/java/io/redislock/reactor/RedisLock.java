@@ -126,7 +126,7 @@ public interface RedisLock {
      * <p>The end of the lease is signalled at its deadline, without asking Redis. That the key was deleted or taken
      * over is signalled at once where the server reports changes, else at the next renewal.
      *
-     * <p>Signals arrive on a timer's thread, also with {@link ReactiveRedisLocks.Builder#scheduler}: a scheduler that
+     * <p>A loss arrives on a library thread, also with {@link ReactiveRedisLocks.Builder#scheduler}: a scheduler that
      * is busy with the work would deliver them too late.
      *
      * @return the reason; empty when the lock was not lost

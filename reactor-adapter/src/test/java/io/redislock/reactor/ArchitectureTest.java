@@ -8,6 +8,7 @@ import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.sli
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.tngtech.archunit.base.DescribedPredicate;
+import com.tngtech.archunit.core.domain.AccessTarget.CodeUnitAccessTarget;
 import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
@@ -16,12 +17,17 @@ import io.redislock.LockOptions;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import reactor.core.scheduler.Scheduler;
+import reactor.core.scheduler.Schedulers;
+import reactor.util.retry.Retry;
+import reactor.util.retry.RetryBackoffSpec;
 
 /** Who may know whom, in core and in the adapter. */
 class ArchitectureTest {
@@ -47,11 +53,12 @@ class ArchitectureTest {
         "inspection,         waiting holding work store operator time",
         "waiting,            holding work store operator time",
         "holding,            work store operator time",
-        "lettuce,            lettuce.replicas lettuce.connection lettuce.pubsub lettuce.command store",
-        "lettuce.replicas,   lettuce.connection lettuce.command store operator time",
+        "lettuce,            lettuce.replicas lettuce.connection lettuce.pubsub lettuce.command store time",
+        "lettuce.replicas,   lettuce.connection lettuce.loop lettuce.command store operator time",
         "lettuce.cluster,    lettuce.connection lettuce.pubsub lettuce.command store operator time",
-        "lettuce.connection, lettuce.pubsub lettuce.command store operator time",
+        "lettuce.connection, lettuce.loop lettuce.pubsub lettuce.command store operator time",
         "lettuce.pubsub,     lettuce.command store time",
+        "lettuce.loop,       time",
         "lettuce.command,    store",
         "store.quorum,       store time",
         "store,              operator time",
@@ -76,7 +83,7 @@ class ArchitectureTest {
     void workKnowsOnlyThePublicHandle() {
         noClasses().that().resideInAPackage(INTERNAL + "work")
                 .should().dependOnClassesThat().haveNameMatching(
-                        "io.redislock.reactor.(?!internal.work|RedisLock$|LockCallable$).*")
+                        "io.redislock.reactor.(?!internal.(work|time)|RedisLock$|LockCallable$).*")
                 .check(MAIN);
     }
 
@@ -84,7 +91,7 @@ class ArchitectureTest {
     void composedLocksKnowNothingOfTheEngine() {
         noClasses().that().resideInAPackage(INTERNAL + "composed")
                 .should().dependOnClassesThat().haveNameMatching("io.redislock.reactor."
-                        + "(?!internal.(composed|work|operator|store.Unavailable|store.Admission.Origin)"
+                        + "(?!internal.(composed|work|operator|time|store.Unavailable|store.Admission.Origin)"
                         + "|RedisLock$|ReactiveRedisLocks$).*")
                 .check(MAIN);
     }
@@ -117,6 +124,39 @@ class ArchitectureTest {
                 .should().dependOnClassesThat(resideInAnyPackage("kotlin..", "kotlinx.."))
                 .orShould().dependOnClassesThat(KOTLIN)
                 .check(MAIN);
+    }
+
+    /** Any code in the application can occupy them. Only the functions that block belong on {@code boundedElastic}. */
+    @Test
+    void sharedSchedulersAreNotUsed() {
+        noClasses().that().doNotHaveFullyQualifiedName(INTERNAL + "time.ReactorTime")
+                .should().callMethod(Schedulers.class, "parallel").orShould().callMethod(Schedulers.class, "single")
+                .check(MAIN);
+        noClasses().that().resideOutsideOfPackage(INTERNAL + "work")
+                .should().callMethod(Schedulers.class, "boundedElastic").check(MAIN);
+    }
+
+    /** Each of Reactor's operators that takes a duration runs on {@code parallel()} unless it is given a scheduler. */
+    @Test
+    void noOperatorImpliesASharedScheduler() {
+        noClasses().that().resideInAPackage("io.redislock.reactor..").should().accessTargetWhere(
+                DescribedPredicate.describe("is a timed operator without a scheduler", access ->
+                        access.getTargetOwner().getPackageName().equals("reactor.core.publisher")
+                                && access.getTarget() instanceof CodeUnitAccessTarget operator
+                                && takes(operator, Duration.class) && !takes(operator, Scheduler.class)))
+                .check(MAIN);
+        assertThat(MAIN)
+                .filteredOn(type -> calls(type, Retry.class, "backoff") || calls(type, Retry.class, "fixedDelay"))
+                .isNotEmpty().allMatch(type -> calls(type, RetryBackoffSpec.class, "scheduler"));
+    }
+
+    private static boolean takes(CodeUnitAccessTarget method, Class<?> parameter) {
+        return method.getRawParameterTypes().stream().anyMatch(type -> type.isEquivalentTo(parameter));
+    }
+
+    private static boolean calls(JavaClass caller, Class<?> owner, String method) {
+        return caller.getMethodCallsFromSelf().stream()
+                .anyMatch(call -> call.getTargetOwner().isEquivalentTo(owner) && call.getName().equals(method));
     }
 
     /** The watch for blocking calls lets those of Lettuce, Netty and the JDK pass. */

@@ -255,8 +255,8 @@ class ArgumentsTest {
         LeaseClock clock = LeaseClock.system();
         Closing closing = new Closing(Time.SYSTEM);
         LockEnvironment environment = new LockEnvironment(UNUSED, new OwnerTokens(new SecureRandom()), Time.of(clock),
-                null, new SafeListener(List.of()), FINE, null, closing, new Deadlines(clock::nanoTime),
-                new Notes("instance"), new Batches(UNUSED, new Deadlines(clock::nanoTime)), null);
+                null, new SafeListener(List.of()), FINE, null, closing, new Deadlines(Time.of(clock)),
+                new Notes("instance"), new Batches(UNUSED, new Deadlines(Time.of(clock))), null);
         OwnedKey owned = new OwnedKey(LockKey.of("", "key"), "value", OPTIONS, false);
         return new LockHandle(new HeldLease(environment, owned,
                 Validity.ofCommandSentNow(clock, FINE), AcquireReply.NO_FENCING_TOKEN));

@@ -93,11 +93,6 @@ final class Machine implements Time {
     }
 
     @Override
-    public Scheduler results() {
-        return timers;
-    }
-
-    @Override
     public Random random() {
         return random;
     }

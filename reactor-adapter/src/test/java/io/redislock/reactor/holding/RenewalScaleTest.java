@@ -147,7 +147,7 @@ class RenewalScaleTest {
         double seconds = seconds(after.wallSince(before));
         Duration cpu = after.cpuSince(before);
         Duration eventLoop = after.cpuSince(before, "lettuce");
-        Duration timers = after.cpuSince(before, "parallel");
+        Duration timers = after.cpuSince(before, "redislock-timer");
         System.out.printf("  held for %.1f s: %,d renewals, %,.0f scripts per second at the server%n", seconds,
                 renewals, scripts / seconds);
         System.out.printf(

@@ -78,14 +78,6 @@ class LoggingTest {
     }
 
     @Test
-    void workThatBlocksIsOneLine() {
-        virtual.locks.withLock("blocks", TEN_SECONDS, lock -> Mono.fromRunnable(() ->
-                virtual.pass(Duration.ofSeconds(4)))).subscribe();
-
-        assertThat(lines()).singleElement().asString().contains("WARN", "\"blocks\"", "blocked", "4000 ms");
-    }
-
-    @Test
     void failedReleaseIsOneLine() {
         virtual.locks.acquire("stuck", TEN_SECONDS).subscribe(lock -> {
             virtual.store.faults(Fault.REPLY_LOST, Fault.REFUSED, Fault.REFUSED);

@@ -144,16 +144,35 @@ class RevokeTest {
     }
 
     @Test
-    void keyThatIsRevokedBeforeTheWorkBeginsIsAwaitedAgain() {
+    void keyThatIsRevokedBeforeTheWorkBeginsFailsTheCall() {
         RedisLock other = locks.acquire("b").block();
         CompletableFuture<String> call = locks.withLocks(BOTH, held -> Mono.just("done")).toFuture();
 
         assertThat(locks.revoke("a").block()).isTrue();
-        other.release().block();
 
+        assertLost(call);
+        other.release().block();
         virtual.pass(SECOND);
-        assertThat(call).isCompletedWithValue("done");
         assertThat(BOTH).noneMatch(this::isStored);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"a", "b"})
+    void plainPublisherThatBlocksIsNoLongerRenewed(String key) {
+        CompletableFuture<?> call = threaded.withLocks(BOTH, held -> Mono.fromSupplier(() -> {
+            begun.complete(null);
+            return end.join();
+        })).toFuture();
+        begun.join();
+
+        threaded.revoke(key).block();
+
+        assertLost(call);
+        virtual.pass(LEASE.minus(SECOND));
+        assertThat(BOTH).allMatch(this::isStored);
+        virtual.pass(SECOND);
+        assertThat(BOTH).noneMatch(this::isStored);
+        end.complete(null);
     }
 
     @Test

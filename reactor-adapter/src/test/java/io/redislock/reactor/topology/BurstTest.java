@@ -3,7 +3,6 @@ package io.redislock.reactor.topology;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.cluster.ClusterClientOptions;
 import io.lettuce.core.cluster.RedisClusterClient;
-import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -14,14 +13,13 @@ import io.redislock.testsupport.RedisCluster;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
-import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
@@ -37,16 +35,6 @@ class BurstTest {
     @RegisterExtension
     final Deployment deployment = new Deployment();
     private final ClusterClientOptions.Builder options = ClusterClientOptions.builder().requestQueueSize(40);
-    private final AtomicBoolean stalled = new AtomicBoolean();
-    private volatile boolean over;
-    private final Mono<Void> slowOffTheLoop = Mono.fromRunnable(() -> {
-        if (!Thread.currentThread().getName().startsWith("lettuce") && !over) {
-            stalled.set(true);
-            while (!over) {
-                // Computes, as far as the library can tell.
-            }
-        }
-    });
 
     @ParameterizedTest
     @ValueSource(strings = {"standalone", "cluster", "redlock"})
@@ -85,43 +73,42 @@ class BurstTest {
     }
 
     @Test
-    void slowSubscribersOfALongBurstDelayNeitherRepliesNorTimers() {
-        ReactiveRedisLocks locks = deployment.locks(distant());
-        Disposable burst = Flux.range(0, Integer.MAX_VALUE)
-                .flatMap(i -> locks.withLock("k" + i, PATIENT, Mono::just).then(slowOffTheLoop), 3 * CALLS)
-                .subscribe();
-        try {
-            Await.until("results leave the event loop", stalled::get);
+    void resultsLeaveTheEventLoopAndCountAsPendingUntilTheyGetAThread() {
+        options.requestQueueSize(Integer.MAX_VALUE);
+        ReactiveRedisLocks locks = deployment.locks(distant().maxPending(10));
+        List<RedisLock> held = Flux.range(0, CALLS).flatMap(i -> locks.acquireOrFail("k" + i), 5).collectList()
+                .block(Await.PATIENCE);
+        Object gate = new Object();
+        AtomicInteger delivered = new AtomicInteger();
 
-            assertThat(locks.withLock("bystander", PATIENT.autoRenew(Duration.ofMillis(100)), lock -> Mono.never())
-                    .toFuture()).failsWithin(Await.PATIENCE).withThrowableThat()
-                    .withCauseInstanceOf(LockLostException.class);
-        } finally {
-            burst.dispose();
-            over = true;
+        synchronized (gate) {
+            held.forEach(lock -> lock.release().subscribe(released -> {
+                if (Thread.currentThread().getName().startsWith("lettuce")) {
+                    compute(Duration.ofMillis(30));
+                    delivered.incrementAndGet();
+                } else {
+                    synchronized (gate) {
+                        delivered.incrementAndGet();
+                    }
+                }
+            }));
+
+            Await.until("a new call is refused", () -> {
+                CompletableFuture<RedisLock> call = locks.acquire("new", PATIENT.noWait()).toFuture();
+                call.cancel(false); // so that these calls do not fill the limit themselves
+                return call.handle((lock, failure) -> String.valueOf(failure)).join().contains("too many calls");
+            });
         }
+
+        Await.until("all results are delivered", () -> delivered.get() == CALLS);
+        assertThat(locks.withLock("later", Mono::just).hasElement().block(Await.PATIENCE)).isTrue();
     }
 
-    /** A new call arrives whenever one gets its lock, so only the results can fill the limit. */
-    @Test
-    void resultsThatWaitForSlowSubscribersCountAsPending() {
-        ReactiveRedisLocks locks = deployment.locks(distant().maxPending(3 * CALLS + 100));
-        CompletableFuture<Throwable> refusal = new CompletableFuture<>();
-        Disposable burst = Flux.range(0, Integer.MAX_VALUE)
-                .flatMap(i -> Mono.create(arrival -> locks.withLock("k" + i, PATIENT, lock -> {
-                    arrival.success();
-                    return Mono.empty();
-                }).then(slowOffTheLoop).subscribe(null, refusal::complete)), 3 * CALLS)
-                .subscribe();
-        try {
-            assertThat(refusal).succeedsWithin(Await.PATIENCE).asString().contains("too many calls are pending");
-        } finally {
-            burst.dispose();
-            over = true;
+    private static void compute(Duration duration) {
+        long start = System.nanoTime();
+        while (System.nanoTime() - start < duration.toNanos()) {
+            // BlockHound would report any kind of waiting.
         }
-
-        Await.until("there is room again", () -> locks.withLock("later", Mono::just).hasElement()
-                .onErrorReturn(false).block(Await.PATIENCE));
     }
 
     private ReactiveRedisLocks.Builder distant() {

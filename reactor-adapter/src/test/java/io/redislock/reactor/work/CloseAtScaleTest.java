@@ -15,16 +15,12 @@ import io.redislock.testsupport.Await;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
-import org.junit.jupiter.api.AfterAll;
-import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
-import reactor.core.scheduler.Schedulers;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -32,32 +28,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 class CloseAtScaleTest {
 
     private static final int MANY = 1_000;
-    private static final String DECORATOR = "close-at-scale";
     private static final LockOptions HELD = LocksFixture.PATIENT.autoRenew(Duration.ofHours(1));
     private static final LockOptions WAITING = HELD.waitAtMost(Duration.ofHours(1)).retry(Long.MAX_VALUE,
             Duration.ofMinutes(1));
-    private static final List<ScheduledThreadPoolExecutor> TIMERS = new CopyOnWriteArrayList<>();
 
     @RegisterExtension
     static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn();
-
-    /** Fresh schedulers, so that their timers can be counted. */
-    @BeforeAll
-    static void watchTimers() {
-        Schedulers.addExecutorServiceDecorator(DECORATOR, (scheduler, service) -> {
-            if (service instanceof ScheduledThreadPoolExecutor timers) {
-                TIMERS.add(timers);
-            }
-            return service;
-        });
-        Schedulers.shutdownNow();
-    }
-
-    @AfterAll
-    static void stopWatching() {
-        Schedulers.removeExecutorServiceDecorator(DECORATOR);
-        Schedulers.shutdownNow();
-    }
 
     @Test
     void everybodyIsToldAndNothingIsLeft() {
@@ -66,7 +42,6 @@ class CloseAtScaleTest {
         ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client).listener(events).closeTimeout(Await.PATIENCE)
                 .build();
         assertThat(FIXTURE.otherConnections()).isEqualTo(1);
-        long threads = threads();
         List<RedisLock> held = Flux.range(0, MANY / 2).flatMap(i -> locks.acquire("held:" + i, HELD)).collectList()
                 .block(Await.PATIENCE);
         List<Object> ends = new CopyOnWriteArrayList<>();
@@ -110,14 +85,7 @@ class CloseAtScaleTest {
                 .containsEntry("waitEnded", (long) MANY)
                 .doesNotContainKeys("released", "releaseFailed");
         Await.until("the connection is closed", () -> FIXTURE.otherConnections() == 0);
-        Await.until("no timer is left", () -> TIMERS.stream().mapToInt(timers -> timers.getQueue().size()).sum() == 0);
-        assertThat(threads()).isLessThanOrEqualTo(threads + Schedulers.DEFAULT_POOL_SIZE);
-    }
-
-    /** Those of Reactor's own pools are made on first use, and shared with everybody. */
-    private static long threads() {
-        return Thread.getAllStackTraces().keySet().stream()
-                .filter(thread -> !thread.getName().startsWith("boundedElastic"))
-                .count();
+        Await.until("the threads that were added for the losses have ended", () -> Thread.getAllStackTraces().keySet()
+                .stream().noneMatch(thread -> thread.getName().matches("redislock-(loss|signal)-.*")));
     }
 }

@@ -132,7 +132,7 @@ public final class Candidacy {
                 LOG.warn("The election for {} failed and is retried: {}", WireText.shown(key), failure.getMessage());
             }
             Mono<RedisLock> error = Mono.error(failure);
-            return tooLate ? error.delaySubscription(LockOptions.defaults().retryDelay()) : error;
+            return tooLate ? error.delaySubscription(pause(LockOptions.defaults().retryDelay())) : error;
         }
 
         /** Whether the election or the lease was lost, as opposed to bad input or an error of the work. */
@@ -154,9 +154,16 @@ public final class Candidacy {
         /** A loss is signalled while blocking work may still run, so the next term waits for that. */
         public Term next() {
             boolean won = lock != null;
-            WorkScope work = scope;
-            Mono<Long> delay = Mono.delay(Backoff.delay(options, won ? 0 : failedElections));
-            return new Term(work == null ? delay : work.ended().then(delay), won ? 0 : failedElections + 1);
+            Mono<Long> delay = pause(Backoff.delay(options, won ? 0 : failedElections));
+            return new Term(work().ended().then(delay), won ? 0 : failedElections + 1);
+        }
+
+        private Mono<Long> pause(Duration duration) {
+            return work().time().pause(duration);
+        }
+
+        private WorkScope work() {
+            return Objects.requireNonNull(scope, "the election has begun");
         }
     }
 }

@@ -1,5 +1,7 @@
 package io.redislock.reactor.internal.composed;
 
+import io.redislock.LockLoss;
+import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.LeaseClock;
 import io.redislock.internal.protocol.LockKey;
@@ -46,7 +48,7 @@ import reactor.util.context.ContextView;
  * asks for one key after the other: of two such calls, the one that gets their first common key wins.
  *
  * <p>Outcomes count in the order of the keys. A key that is lost meanwhile is given back with the later ones, and
- * awaited again.
+ * awaited again, unless it was revoked.
  *
  * <p>The monitor decides who owns a part. No foreign code runs under it.
  */
@@ -160,7 +162,7 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
         List<RedisLock> held = locksOf(all);
         for (int index = 0; index < held.size(); index++) {
             if (!held.get(index).isAcquired()) {
-                all.get(index).lost();
+                all.get(index).lost(held.get(index).loss().orElse(null));
                 return;
             }
         }
@@ -249,9 +251,11 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
             change(steps -> giveUp(with, steps));
         }
 
-        private void lost() {
+        private void lost(@Nullable LockLoss reason) {
             ifCounted(steps -> {
-                if (budget.left().isZero()) {
+                if (reason == LockLoss.MAX_HOLD_REACHED) { // a revocation, because the hold has not begun
+                    giveUp(Mono.error(() -> new LockLostException(keys.get(index), reason)), steps);
+                } else if (budget.left().isZero()) {
                     giveUp(Mono.error(() -> Unavailable.unavailable(LockKey.of("", keys.get(index)),
                             "it was lost before all keys were acquired, and the wait is over", false)), steps);
                 } else {
@@ -272,7 +276,7 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
         public void onNext(RedisLock acquired) {
             ifCounted(steps -> {
                 lock = acquired;
-                steps.then(() -> acquired.lost().subscribe(loss -> lost(), failure -> giveUpAll(Mono.error(failure))));
+                steps.then(() -> acquired.lost().subscribe(this::lost, failure -> giveUpAll(Mono.error(failure))));
                 advance(steps);
             });
             if (lock == null) {

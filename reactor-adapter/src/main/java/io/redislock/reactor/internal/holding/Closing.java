@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.holding;
 
+import io.redislock.reactor.internal.operator.MonoSignalOn;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.work.WorkScope;
@@ -73,7 +74,8 @@ public final class Closing {
      * @param term {@code null} unless the call is a leader's job. It may be on other locks, which stay open.
      */
     public <T> Mono<T> refusal(@Nullable WorkScope term, Throwable error) {
-        return term == null ? Mono.error(error) : term.lockEnded().or(whenOver.asMono()).then(Mono.error(error));
+        return term == null ? Mono.error(error)
+                : new MonoSignalOn<>(term.lockEnded().or(whenOver.asMono()), time.threads()).then(Mono.error(error));
     }
 
     /** Whether nothing new may begin. */

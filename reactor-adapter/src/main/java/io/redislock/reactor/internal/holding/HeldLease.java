@@ -10,12 +10,12 @@ import io.redislock.internal.protocol.Sharing;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import java.time.Duration;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
-import reactor.core.publisher.Sinks;
 import reactor.util.Logger;
 import reactor.util.Loggers;
 import reactor.util.context.Context;
@@ -38,8 +38,7 @@ public final class HeldLease {
     private final Lease lease;
     private final long fencingToken;
     private long startNanos;
-    /** Needs no serializing: the lease decides whether it was lost or released first. */
-    private final Sinks.One<LockLoss> lost = Sinks.unsafe().one();
+    private final LossSignal lost = new LossSignal();
     private final Claims claims;
     private final HoldTime time;
     /** That of the subscriber that acquired the lock, for commands without a subscriber. */
@@ -193,14 +192,18 @@ public final class HeldLease {
 
     void onExtended() {
         time.keepNote();
-        environment.listener().extended(options().name(), key());
+        environment.signalPromptly(() -> environment.listener().extended(options().name(), key()));
     }
 
     void onExtensionFailed(Throwable failure) {
         if (lease.suspect()) {
             LOG.warn("The lock {} is suspect: it could not be extended and ends in {} ms unless that succeeds: {}",
                     WireText.shown(key()), lease.remaining().toMillis(), failure.getMessage());
-            environment.listener().suspect(options().name(), key());
+            environment.signalPromptly(() -> {
+                if (lease.isHeld()) { // no event follows the end
+                    environment.listener().suspect(options().name(), key());
+                }
+            });
         }
     }
 
@@ -221,7 +224,7 @@ public final class HeldLease {
         time.stop();
         claims.retire();
         if (lease.loss().isEmpty() && !revoked) {
-            lost.tryEmitEmpty();
+            lost.released();
         }
     }
 
@@ -291,19 +294,9 @@ public final class HeldLease {
         claims.markRevoked();
         Duration heldFor = heldFor();
         LOG.warn("The lock {} was revoked after {} ms", WireText.shown(key()), heldFor.toMillis());
-        environment.onAnotherThread(() -> announceRevocation(heldFor));
+        environment.onTimer(() -> announce(Revocation.REASON, true,
+                () -> environment.listener().lost(options().name(), key(), Revocation.REASON, heldFor)));
         return true;
-    }
-
-    private void announceRevocation(Duration heldFor) {
-        environment.listener().lost(options().name(), key(), Revocation.REASON, heldFor);
-        try {
-            lost.tryEmitValue(Revocation.REASON);
-        } finally {
-            if (!claims.isWorkRunning()) {
-                releaseNow(context);
-            }
-        }
     }
 
     public boolean isRevoked() {
@@ -318,6 +311,11 @@ public final class HeldLease {
     boolean isLeftToExpire() {
         Revocation revoked = revocation;
         return revoked != null && !revoked.isEndOfWorkKnown() || claims.mayOutlastRevocation();
+    }
+
+    /** Whether it was revoked, and nothing runs that would signal its end. Its release may be stuck behind the work. */
+    boolean isAbandoned() {
+        return isLeftToExpire() && claims.activities().stream().allMatch(List::isEmpty);
     }
 
     /** The handle was dropped without a release. */
@@ -336,25 +334,27 @@ public final class HeldLease {
     /** Called on the thread that finds the loss, which may be any caller's: so the loss is announced on another. */
     private void onLoss(LockLoss reason) {
         Duration heldFor = heldFor();
-        environment.onAnotherThread(() -> announce(reason, heldFor));
+        environment.onTimer(() -> {
+            time.stop();
+            environment.events().lost(this);
+            // The subscribers of a revoked lease are told that, even if it ends before they have heard it.
+            announce(isRevoked() ? Revocation.REASON : reason, reason == LockLoss.CLOSED,
+                    () -> reportLoss(reason, heldFor));
+        });
     }
 
-    private void announce(LockLoss reason, Duration heldFor) {
-        time.stop();
-        environment.events().lost(this);
-        reportLoss(reason, heldFor);
-        try {
-            if (!isRevoked()) {
-                lost.tryEmitValue(reason);
-            }
-        } finally {
+    /** @param release whether to release the key afterwards. Work that still runs does so itself, when it ends. */
+    private void announce(LockLoss reason, boolean release, Runnable report) {
+        environment.closing().begin();
+        lost.announce(reason, environment.clock().threads()::announceLoss, report, () -> {
             if (!claims.isWorkRunning()) {
-                if (reason == LockLoss.CLOSED) {
+                if (release) {
                     releaseNow(context);
                 }
                 claims.retire();
             }
-        }
+            environment.closing().end();
+        });
     }
 
     void reportLoss(LockLoss reason, Duration heldFor) {

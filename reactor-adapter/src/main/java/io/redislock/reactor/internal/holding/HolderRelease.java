@@ -4,8 +4,11 @@ import io.redislock.LockLoss;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.holding.Release.Outcome;
 import io.redislock.reactor.internal.operator.Steps;
+import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.work.WorkEnd;
+import java.time.Duration;
 import java.util.Objects;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -26,6 +29,7 @@ public final class HolderRelease {
 
     private static final Logger LOG = Loggers.getLogger("io.redislock.reactor.RedisLock");
 
+    private static final Duration HAND_OFF_PATIENCE = Duration.ofMillis(500);
     private static final AtomicIntegerFieldUpdater<HolderRelease> BEGUN =
             AtomicIntegerFieldUpdater.newUpdater(HolderRelease.class, "begun");
 
@@ -68,9 +72,39 @@ public final class HolderRelease {
         Steps.run(held::end);
         WorkEnd work = WorkEnd.before(caller);
         if (work == null || held.sharing().isShared() || !environment.events().isWaitedFor(held)
-                || !environment.store().afterwards(held.owned().key(), work == WorkEnd.ON_ALL_THREADS,
-                        () -> environment.events().handOn(this))) {
+                || !new HandOff().plan(work)) {
             releaseKey();
+        }
+    }
+
+    /** Waits for the event loop to end its task, which may block. Then the key is released without it. */
+    private final class HandOff extends Deadline {
+
+        private final AtomicBoolean decided = new AtomicBoolean();
+
+        boolean plan(WorkEnd work) {
+            if (!environment.store().afterwards(held.owned().key(), work == WorkEnd.ON_ALL_THREADS, this::handOn)) {
+                return false;
+            }
+            environment.deadlines().set(this, HAND_OFF_PATIENCE);
+            if (decided.get()) {
+                unset(); // the loop was faster
+            }
+            return true;
+        }
+
+        private void handOn() {
+            if (decided.compareAndSet(false, true)) {
+                unset();
+                environment.events().handOn(HolderRelease.this);
+            }
+        }
+
+        @Override
+        protected void due() {
+            if (decided.compareAndSet(false, true)) {
+                releaseKey();
+            }
         }
     }
 
@@ -86,7 +120,7 @@ public final class HolderRelease {
         if (foundLoss != null) {
             held.logLoss(foundLoss, held.heldFor()); // the listener was told of the release, and each lock has one end
         }
-        Steps.run(() -> outcome.tryEmitValue(proven));
+        signal(proven, () -> { });
         environment.closing().end();
     }
 
@@ -112,25 +146,38 @@ public final class HolderRelease {
 
     private void answered(Outcome answer) {
         conclude(answer);
-        if (foundLoss != null) {
-            held.reportLoss(foundLoss, held.heldFor());
-            if (held.sharing().isShared()) {
-                environment.events().changed(held.owned().key().onTheWire()); // the others may have lost it as well
-            }
-        } else if (held.lease().loss().isEmpty() && !held.isWithheld() && !held.isRevoked()) {
-            environment.listener().released(held.options().name(), held.key(), held.heldFor());
+        boolean released = held.lease().loss().isEmpty() && !held.isWithheld() && !held.isRevoked();
+        Duration heldFor = held.heldFor();
+        if (foundLoss != null && held.sharing().isShared()) {
+            environment.events().changed(held.owned().key().onTheWire()); // the others may have lost it as well
         }
-        environment.signalResult(held.owned().key(), () -> outcome.tryEmitValue(answer));
+        signal(answer, () -> {
+            if (foundLoss != null) {
+                held.reportLoss(foundLoss, heldFor);
+            } else if (released) {
+                environment.listener().released(held.options().name(), held.key(), heldFor);
+            }
+        });
         SharedLease shared = held.shared();
         if (shared != null) {
             shared.ended(answer);
         }
     }
 
+    /** In one task, so that the listeners know the outcome before the caller does. */
+    private void signal(Outcome known, Runnable reportEnd) {
+        environment.signal(held.owned().key(), () -> {
+            if (known == Outcome.UNANSWERED) {
+                environment.listener().releaseFailed(held.options().name(), held.key());
+            }
+            reportEnd.run();
+            Steps.run(() -> outcome.tryEmitValue(known));
+        });
+    }
+
     private void conclude(Outcome known) {
         if (known == Outcome.UNANSWERED) {
             LOG.warn("The release of the lock {} was not confirmed in time", WireText.shown(held.key()));
-            environment.listener().releaseFailed(held.options().name(), held.key());
         }
         // After the deadline, an absent key proves no loss.
         foundLoss = held.lease().loss().isEmpty() && held.lease().isBeforeDeadline() ? known.loss() : null;

@@ -5,11 +5,11 @@ import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
+import io.redislock.reactor.internal.operator.MonoSignalOn;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.store.Admission;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
-import io.redislock.reactor.internal.store.Window;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.work.CallerSignals;
@@ -35,49 +35,57 @@ public record LockEnvironment(LockStore store, OwnerTokens tokens, Time clock, @
         Notes notes, Batches batches, Admission admission) {
 
     /**
-     * Moves signals to the configured scheduler. Not for values that need an owner: see {@code MonoDiscardOnCancel}.
+     * A call whose result needs no owner, delivered as by {@link #signal} and then on the configured scheduler. For
+     * others, see {@code MonoDiscardOnCancel}.
      */
-    public <T> Mono<T> scheduled(Mono<T> signals) {
-        return CallerSignals.publishedOn(scheduler, signals);
+    public <T> Mono<T> scheduled(LockKey key, Mono<T> signals) {
+        return CallerSignals.publishedOn(scheduler, new MonoSignalOn<>(signals, outcome -> signal(key, outcome)));
     }
 
-    /** A call whose result needs an owner, delivered on the configured scheduler. */
-    public <T> Mono<T> detached(Supplier<? extends MonoDiscardOnCancel.Source<T>> sources) {
-        return CallerSignals.of(scheduler, on -> new MonoDiscardOnCancel<>(sources, on));
+    /** The same for a call whose result needs an owner. */
+    public <T> Mono<T> detached(LockKey key, Supplier<? extends MonoDiscardOnCancel.Source<T>> sources) {
+        return CallerSignals.of(scheduler,
+                on -> new MonoDiscardOnCancel<>(sources, outcome -> signal(key, outcome), on));
     }
 
-    /** Runs a task that signals to callers on one of the timers' threads. Closing waits for it. */
-    void onAnotherThread(Runnable signal) {
-        signalOn(clock.timers(), signal);
-    }
-
-    /**
-     * Signals the result of a call. What follows it can be slow, as in a wide {@code flatMap}, so it leaves the event
-     * loop while that would use up the wait of queued calls.
-     */
-    void signalResult(LockKey key, Runnable signal) {
-        Window window = store.window(key);
-        if (window == null || !window.isBehind()) {
-            Steps.run(signal);
-            return;
+    /** Runs code that calls a subscriber or listener: on the present thread, unless that cannot spare the time. */
+    public void signal(LockKey key, Runnable code) {
+        if (!clock.threads().tryHere(key.name(), code)) {
+            signalElsewhere(code);
         }
+    }
+
+    /** As {@link #signal}, for code that must not queue behind a burst of results. It leaves only the timer's thread. */
+    public void signalPromptly(Runnable code) {
+        if (clock.threads().isTimer()) {
+            signalElsewhere(code);
+        } else {
+            code.run();
+        }
+    }
+
+    /** It counts as a pending call while it waits for a thread, and closing waits for it. */
+    private void signalElsewhere(Runnable code) {
         Admission.Slot slot = admission.admitResult();
-        signalOn(clock.results(), () -> {
+        closing.begin();
+        clock.threads().elsewhere(() -> {
             admission.end(slot);
-            signal.run();
+            Steps.run(code);
+            closing.end();
         });
     }
 
-    private void signalOn(Scheduler threads, Runnable signal) {
+    /** Runs a task of the engine on the timer's thread, at once. Closing waits for it. */
+    void onTimer(Runnable task) {
         closing.begin();
-        Runnable task = () -> {
-            Steps.run(signal);
+        Runnable counted = () -> {
+            Steps.run(task);
             closing.end();
         };
         try {
-            threads.schedule(task);
+            clock.timers().schedule(counted);
         } catch (RejectedExecutionException shutDown) {
-            task.run();
+            counted.run();
         }
     }
 

@@ -128,7 +128,8 @@ public final class Release implements CoreSubscriber<Answer<OwnedReply>> {
             if (outcome == Outcome.UNANSWERED) {
                 LOG.warn("The lock {} could not be released and is left to its expiry",
                         WireText.shown(owned.key().name()));
-                environment.listener().releaseFailed(owned.options().name(), owned.key().name());
+                environment.signal(owned.key(),
+                        () -> environment.listener().releaseFailed(owned.options().name(), owned.key().name()));
             }
         });
     }

@@ -73,7 +73,7 @@ final class Renewal extends Deadline {
 
     @Override
     protected void due() {
-        if (!held.lease().isHeld()) {
+        if (!held.lease().isHeld() || held.isAbandoned()) {
             return;
         }
         if (handle.get() == null) {

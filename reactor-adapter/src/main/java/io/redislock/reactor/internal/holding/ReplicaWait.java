@@ -50,7 +50,8 @@ public final class ReplicaWait {
                 .replicated(owned.key(), answer, RequiredReplicas.of(owned.options()), timeLeft.get())
                 .flatMap(outcome -> {
                     if (outcome == Replicated.NO_REPLICA) {
-                        environment.listener().unreplicated(owned.options().name(), owned.key().name());
+                        environment.signalPromptly(
+                                () -> environment.listener().unreplicated(owned.options().name(), owned.key().name()));
                     }
                     return outcome == Replicated.INTERRUPTED ? ifInterrupted.get() : Mono.just(OwnedReply.DONE);
                 });

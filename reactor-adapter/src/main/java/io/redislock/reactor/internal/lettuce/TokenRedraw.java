@@ -3,8 +3,8 @@ package io.redislock.reactor.internal.lettuce;
 import io.lettuce.core.RedisChannelHandler;
 import io.lettuce.core.RedisConnectionStateListener;
 import io.redislock.internal.protocol.OwnerTokens;
+import io.redislock.reactor.internal.time.LibraryThreads;
 import java.net.SocketAddress;
-import reactor.core.scheduler.Schedulers;
 
 /** Draws the random part of owner tokens anew for each new connection, on a thread that may block. */
 public final class TokenRedraw implements RedisConnectionStateListener {
@@ -21,6 +21,6 @@ public final class TokenRedraw implements RedisConnectionStateListener {
     }
 
     public void now() {
-        Schedulers.boundedElastic().schedule(tokens::redraw);
+        LibraryThreads.connecting().schedule(tokens::redraw);
     }
 }

@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.operator;
 
 import java.util.Objects;
+import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import java.util.function.Supplier;
@@ -77,6 +78,7 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
     }
 
     private final Supplier<? extends Source<T>> sources;
+    private final Executor handOver;
     private final @Nullable Scheduler scheduler;
 
     /**
@@ -84,7 +86,14 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
      * @param scheduler where signals are delivered; {@code null} for the thread on which the result arrives
      */
     public MonoDiscardOnCancel(Supplier<? extends Source<T>> sources, @Nullable Scheduler scheduler) {
+        this(sources, Runnable::run, scheduler);
+    }
+
+    /** @param handOver takes the outcome off a thread that cannot spare the time, see {@link MonoSignalOn} */
+    public MonoDiscardOnCancel(Supplier<? extends Source<T>> sources, Executor handOver,
+            @Nullable Scheduler scheduler) {
         this.sources = sources;
+        this.handOver = handOver;
         this.scheduler = scheduler;
     }
 
@@ -131,7 +140,7 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
                 if (state == CANCELLED) {
                     stop(); // the cancel came before there was a source
                 }
-                running.subscribe(this);
+                new MonoSignalOn<T>(running, parent.handOver).subscribe(this);
             }
         }
 

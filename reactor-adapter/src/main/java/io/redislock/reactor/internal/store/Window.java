@@ -29,8 +29,6 @@ public final class Window {
 
     /** What is left of a timeout is rounded down to such a part of it, as {@link Deadlines} is fast for few kinds. */
     private static final int TIMEOUT_PARTS = 32;
-    /** See {@link #isBehind}: a call has queued for this part of its timeout. */
-    private static final int BEHIND_AT_PART = 4;
 
     private final Time time;
     private final Executor reader;
@@ -46,7 +44,6 @@ public final class Window {
     private @Nullable Ticket filling;
     private int inFlight;
     private boolean draining;
-    private volatile boolean behind;
 
     public Window(Time time) {
         this(time, WindowSize.LARGEST, Runnable::run);
@@ -97,18 +94,10 @@ public final class Window {
 
     private synchronized void check() {
         checking = false;
-        long now = time.nanoTime();
-        stalls.checked(now);
-        Ticket oldest = ordinaryQueue.first();
-        behind = oldest != null && now - oldest.sinceNanos > oldest.timeout.toNanos() / BEHIND_AT_PART;
+        stalls.checked(time.nanoTime());
         if (first() != null || backlog.first() != null) {
             checkLater();
         }
-    }
-
-    /** Whether calls have queued for so long that the thread that reads the answers should do nothing else. */
-    public boolean isBehind() {
-        return behind;
     }
 
     /** The timer of a ticket has fired. Returns whether it may queue on, and then sets the timer again. */
@@ -190,9 +179,11 @@ public final class Window {
             }
             draining = true;
         }
-        for (Runnable step = nextStep(); step != null; step = nextStep()) {
+        Steps refusals = new Steps(); // afterwards, or a slow error handler would keep the window shut
+        for (Runnable step = nextStep(refusals); step != null; step = nextStep(refusals)) {
             Steps.run(step);
         }
+        refusals.run();
     }
 
     private void setAsideAfter(long silenceNanos, long now) {
@@ -210,7 +201,7 @@ public final class Window {
         return first == null && 2 * inFlight < size.limit() ? backlog.first() : first;
     }
 
-    private synchronized @Nullable Runnable nextStep() {
+    private synchronized @Nullable Runnable nextStep(Steps refusals) {
         Ticket next = next();
         if (next == null || inFlight >= size.limit()) {
             draining = false;
@@ -219,7 +210,7 @@ public final class Window {
         boolean urgent = next.queue == urgentQueue;
         remove(next);
         if (timeoutLeft(next) <= Math.min(2 * size.latencyNanos(), next.timeout.toNanos() / 4 * 3)) {
-            return next::turnAway;
+            return () -> refusals.then(next::turnAway);
         }
         admit(next, time.nanoTime());
         lastWasUrgent = urgent;

@@ -14,7 +14,7 @@ final class DeadlineQueue implements Runnable {
     /** After this many steps from the end of the queue a deadline is scheduled on its own. */
     private static final int MOST_STEPS = 64;
 
-    /** A task that is this late will not run, or its thread is blocked and another may be free. */
+    /** One of Reactor's tasks that is this late was dropped, or its thread is blocked and another may be free. */
     private static final long OVERDUE_NANOS = Duration.ofMillis(500).toNanos();
 
     private final Deadlines deadlines;

@@ -7,31 +7,19 @@ import java.util.concurrent.ThreadLocalRandom;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
-import reactor.core.scheduler.Schedulers;
 
 /**
- * The engine's clocks, timers and randomness. The defaults are those of this machine. A simulation replaces them all,
- * so that a seed decides everything that happens.
+ * The engine's clocks, timers, threads and randomness. A simulation replaces them all, so that a seed decides
+ * everything that happens.
  */
-@FunctionalInterface
 public interface Time extends LeaseClock {
 
-    Time SYSTEM = System::nanoTime;
+    /** The clocks of this machine, and the library's own threads. */
+    Time SYSTEM = new SystemTime();
 
-    /** Other clocks, with the default timers and randomness. */
+    /** A test's clocks, with Reactor's timers. */
     static Time of(LeaseClock clock) {
-        return clock instanceof Time time ? time : new Time() {
-
-            @Override
-            public long nanoTime() {
-                return clock.nanoTime();
-            }
-
-            @Override
-            public long wallMillis() {
-                return clock.wallMillis();
-            }
-        };
+        return clock instanceof Time time ? time : new ReactorTime(clock);
     }
 
     @Override
@@ -39,14 +27,12 @@ public interface Time extends LeaseClock {
         return System.currentTimeMillis();
     }
 
-    /** Not to be kept: Reactor's schedulers can be replaced, as virtual time does. */
-    default Scheduler timers() {
-        return Schedulers.parallel();
-    }
+    /** For the engine's own tasks only. Not to be kept: Reactor's schedulers can be replaced, as virtual time does. */
+    Scheduler timers();
 
-    /** For results that must leave the event loop. On the timers' threads, their backlog would delay every renewal. */
-    default Scheduler results() {
-        return Schedulers.single();
+    /** For the application's code. */
+    default Threads threads() {
+        return ReactorTime.PRESENT_THREAD;
     }
 
     /** For the calling thread only. */
@@ -64,7 +50,13 @@ public interface Time extends LeaseClock {
         return new Timer(timers(), task, in);
     }
 
+    /** Emits on the timer's thread. */
     default Mono<Long> delay(Duration in) {
         return Mono.create(sink -> sink.onCancel(schedule(() -> sink.success(0L), in)));
+    }
+
+    /** A delay that the application's code may follow. */
+    default Mono<Long> pause(Duration in) {
+        return Mono.create(sink -> sink.onCancel(schedule(() -> threads().execute(() -> sink.success(0L)), in)));
     }
 }

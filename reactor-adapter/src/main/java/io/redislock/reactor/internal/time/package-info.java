@@ -1,5 +1,5 @@
 /**
- * Timers for very many deadlines that are nearly all cancelled: timeouts of commands, ends of leases.
+ * Clocks, timers and threads. Only this package decides where the engine and the application's code run.
  */
 @NullMarked
 package io.redislock.reactor.internal.time;

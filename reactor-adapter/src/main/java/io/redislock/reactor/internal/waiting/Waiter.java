@@ -9,17 +9,18 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.LockEnvironment;
 import io.redislock.reactor.internal.operator.Backoff;
+import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.store.Admission;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import reactor.core.CoreSubscriber;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
-import reactor.util.Logger;
-import reactor.util.Loggers;
 import reactor.util.context.Context;
 
 /**
@@ -27,8 +28,6 @@ import reactor.util.context.Context;
  * {@link LockEntry} of its key guards its state and decides its outcome.
  */
 public final class Waiter extends Mono<HeldLease> {
-
-    private static final Logger LOG = Loggers.getLogger("io.redislock.reactor.RedisLock");
 
 
     private final LockEnvironment environment;
@@ -56,6 +55,8 @@ public final class Waiter extends Mono<HeldLease> {
     private long attempts;
     private long retries;
     private boolean waitingReported;
+    /** Guarded by this object's monitor. */
+    private @Nullable List<Runnable> unreported;
 
     /**
      * @param emptyWhenBusy whether to complete empty, instead of failing, when the lock was busy to the end
@@ -236,12 +237,16 @@ public final class Waiter extends Mono<HeldLease> {
 
     // ---- signals, outside the guard of the entry ------------------------------------------------------------------
 
-    /** Returns what to report for a busy attempt. Called under the guard of the entry, unlike the methods below. */
-    Runnable busy(boolean mayWait) {
+    /**
+     * Records a busy attempt, which {@link #reportBusy} or the outcome reports. Called under the guard of the entry,
+     * unlike the methods below.
+     */
+    synchronized void busy(boolean mayWait) {
         long attempt = attempts;
         boolean beginsToWait = mayWait && !waitingReported;
         waitingReported |= beginsToWait;
-        return () -> {
+        List<Runnable> reports = unreported == null ? new ArrayList<>(1) : unreported;
+        reports.add(() -> {
             environment.listener().busyAttempt(options.name(), key.name(), attempt);
             if (beginsToWait) {
                 environment.listener().waiting(options.name(), key.name());
@@ -249,26 +254,30 @@ public final class Waiter extends Mono<HeldLease> {
             if (beginsToWait || !mayWait) {
                 Optional.ofNullable(whenWaiting).ifPresent(Runnable::run);
             }
-        };
+        });
+        unreported = reports;
     }
 
+    void reportBusy() {
+        signal(() -> { });
+    }
+
+    /** Leaves the event loop only after this, once the lease is being renewed. */
     void granted(HeldLease lease) {
-        environment.listener().acquired(options.name(), key.name(), waited(), attempts);
-        try {
-            lease.begin(context()); // after the event, because the lease may be reported as lost from here on
-        } catch (RuntimeException unexpected) { // the schedulers were shut down, for instance
-            lease.releaseNow(context());
-            unavailable(unexpected);
-            return;
-        }
-        waitEnded();
-        subscriber().onNext(lease);
-        subscriber().onComplete();
-        if (lease.heldFor().toNanos() > options.expiry().toNanos() / 3) {
-            LOG.warn("The work under the lock {} has blocked a thread that renews locks for {} ms: "
-                    + "use withLockCallable for work that blocks", WireText.shown(key.name()),
-                    lease.heldFor().toMillis());
-        }
+        environment.signalPromptly(() -> {
+            catchUp();
+            environment.listener().acquired(options.name(), key.name(), waited(), attempts);
+            try {
+                lease.begin(context()); // after the event, because the lease may be reported as lost from here on
+            } catch (RuntimeException unexpected) { // the schedulers were shut down, for instance
+                lease.releaseNow(context());
+                unavailable(unexpected);
+                return;
+            }
+            waitEnded();
+            subscriber().onNext(lease);
+            subscriber().onComplete();
+        });
     }
 
     /**
@@ -276,27 +285,52 @@ public final class Waiter extends Mono<HeldLease> {
      * @param heldHereFor how long a holder in this process has had it; {@code null} when the holder is elsewhere
      */
     void notAcquired(@Nullable Duration holderRemaining, @Nullable Duration heldHereFor) {
-        environment.listener().notAcquired(options.name(), key.name(), waited(), attempts);
-        waitEnded();
-        if (emptyWhenBusy) {
-            subscriber().onComplete();
-        } else {
-            subscriber().onError(new LockNotAcquiredException(key.name(), attempts, waited(), holderRemaining,
-                    heldHereFor));
-        }
+        signal(() -> {
+            environment.listener().notAcquired(options.name(), key.name(), waited(), attempts);
+            waitEnded();
+            if (emptyWhenBusy) {
+                subscriber().onComplete();
+            } else {
+                subscriber().onError(new LockNotAcquiredException(key.name(), attempts, waited(), holderRemaining,
+                        heldHereFor));
+            }
+        });
     }
 
     void unavailable(Throwable failure) {
-        if (failure instanceof LockUnavailableException unavailable) {
-            environment.listener().unavailable(options.name(), key.name(), waited(), unavailable);
-        }
-        waitEnded();
-        subscriber().onError(failure);
+        signal(() -> {
+            if (failure instanceof LockUnavailableException unavailable) {
+                environment.listener().unavailable(options.name(), key.name(), waited(), unavailable);
+            }
+            waitEnded();
+            subscriber().onError(failure);
+        });
     }
 
     void abandoned() {
-        environment.listener().abandoned(options.name(), key.name(), waited());
-        waitEnded();
+        signal(() -> {
+            environment.listener().abandoned(options.name(), key.name(), waited());
+            waitEnded();
+        });
+    }
+
+    private void signal(Runnable outcome) {
+        environment.signal(key, () -> {
+            catchUp();
+            outcome.run();
+        });
+    }
+
+    /** Reports the busy attempts so far, so that an outcome does not overtake one that waits for a thread. */
+    private void catchUp() {
+        List<Runnable> reports;
+        synchronized (this) {
+            reports = unreported;
+            unreported = null;
+        }
+        if (reports != null) {
+            reports.forEach(Steps::run);
+        }
     }
 
     private void waitEnded() {

@@ -161,7 +161,8 @@ final class Waiting {
         } else {
             pacing.busy(asked, reply, now);
             if (asked.state != WaitQueue.State.OUTSIDE && !asked.isAwaiting()) {
-                steps.then(asked.busy(true)); // the attempt was an additional one, and its schedule goes on
+                asked.busy(true); // the attempt was an additional one, and its schedule goes on
+                steps.then(asked::reportBusy);
             }
             // Without a remaining lease the key is free by now, as after a split vote: no reason to give up.
             settle(asked, true, asked.mayWait(now) || !Duration.ZERO.equals(reply.holderRemaining()), now);
@@ -216,14 +217,17 @@ final class Waiting {
             end(waiter, waiter.otherKind()); // it joined before they had the key
             return;
         }
-        steps.then(waiter.busy(waiter.mayWait(now)));
+        waiter.busy(waiter.mayWait(now));
         if (!waiter.mayWait(now)) {
             waiters.remove(waiter);
             HeldLease here = holders.keepOut(waiter) ? holders.oldest() : null;
             Duration elsewhere = pacing.holderRemaining(now);
             steps.then(() -> waiter.notAcquired(here == null ? elsewhere : here.lease().remaining(),
                     here == null ? null : here.heldFor()));
-        } else if (mayIdle(waiter)) {
+            return;
+        }
+        steps.then(waiter::reportBusy);
+        if (mayIdle(waiter)) {
             waiters.idle(waiter);
         } else {
             waiters.schedule(waiter, now);

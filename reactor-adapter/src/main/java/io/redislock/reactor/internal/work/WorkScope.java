@@ -2,8 +2,10 @@ package io.redislock.reactor.internal.work;
 
 import io.redislock.LockLostException;
 import io.redislock.LockOptions;
+import io.redislock.internal.lease.LeaseClock;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -38,9 +40,13 @@ public final class WorkScope {
     /** A key of its own, because a bare {@code acquire} inside the work sees the scope too. */
     private enum Key { ACQUIRING }
 
+    /** Another implementation of the locks may be a test's, which runs on virtual time. */
+    private static final Time UNSERVED = Time.of(LeaseClock.system());
+
     private volatile @Nullable WorkScope outer;
     private volatile @Nullable RedisLock lock;
     private volatile @Nullable Scheduler scheduler;
+    private volatile Time time = UNSERVED;
     private volatile @Nullable Grants grants;
     private volatile boolean term;
     private volatile @Nullable List<Activity> atRevocation;
@@ -107,6 +113,16 @@ public final class WorkScope {
     /** The context for acquiring the lock. Unlike an interface on the handle, it passes through any decorator. */
     public Context acquiring(Context caller) {
         return caller.put(Key.ACQUIRING, this);
+    }
+
+    /** Records the timers of the locks that the work has asked for its lock. */
+    public void servedBy(Time locks) {
+        time = locks;
+    }
+
+    /** For timers that belong to this work. */
+    public Time time() {
+        return time;
     }
 
     /** Records a lease that was acquired for the work, which may need several. */

@@ -15,6 +15,8 @@ import java.util.function.Consumer;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Scheduler;
+import reactor.core.scheduler.Schedulers;
 import reactor.util.context.Context;
 
 @Tag("thorough")
@@ -22,6 +24,11 @@ class ClaimsLincheckTest {
 
     private static final RedisLock LOCK = Interleavings.unusedLock();
     private static final Time STOPPED = new Time() {
+        @Override
+        public Scheduler timers() {
+            return Schedulers.parallel();
+        }
+
 
         @Override
         public long nanoTime() {

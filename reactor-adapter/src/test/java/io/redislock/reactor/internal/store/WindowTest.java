@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.store;
 
+import io.redislock.reactor.support.ReactorTimers;
 import io.redislock.reactor.support.VirtualTime;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -25,7 +26,7 @@ class WindowTest {
     private static final long SECOND = 1_000_000_000;
 
     private final VirtualTimeScheduler time = VirtualTime.install();
-    private final Window window = new Window(this::now, WindowSize.LARGEST, this::onEventLoop);
+    private final Window window = new Window(new ReactorTimers(this::now), WindowSize.LARGEST, this::onEventLoop);
     private Duration wait = Duration.ZERO;
     private Consumer<Ticket> end = Ticket::leave;
     private long loopBusyUntilNanos;

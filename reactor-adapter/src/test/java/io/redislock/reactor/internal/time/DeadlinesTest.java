@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.time;
 
+import io.redislock.reactor.support.ReactorTimers;
 import io.redislock.reactor.support.VirtualTime;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.Rounds;
@@ -25,7 +26,7 @@ class DeadlinesTest {
     private static final Duration MILLISECOND = Duration.ofMillis(1);
 
     private final VirtualTimeScheduler time = VirtualTime.install();
-    private final Deadlines deadlines = new Deadlines(() -> time.now(TimeUnit.NANOSECONDS));
+    private final Deadlines deadlines = new Deadlines(new ReactorTimers(() -> time.now(TimeUnit.NANOSECONDS)));
     private final List<String> due = new ArrayList<>();
 
     @AfterEach
@@ -130,7 +131,7 @@ class DeadlinesTest {
     @Test
     void whatOneThrowsKeepsNoOtherFromComing() throws Exception {
         VirtualTimeScheduler.reset();
-        Deadlines real = new Deadlines(System::nanoTime);
+        Deadlines real = new Deadlines(new ReactorTimers(System::nanoTime));
         CountDownLatch others = new CountDownLatch(2);
         real.set(new Deadline() {
             @Override
@@ -166,7 +167,7 @@ class DeadlinesTest {
     /** As a test in virtual time leaves it behind for those after it. */
     @Test
     void replacedSchedulerTakesNoLaterDeadlineWithIt() throws Exception {
-        Deadlines shared = new Deadlines(System::nanoTime);
+        Deadlines shared = new Deadlines(new ReactorTimers(System::nanoTime));
         shared.set(noted("lost with its scheduler"), MILLISECOND);
         VirtualTimeScheduler.reset();
         CountDownLatch came = new CountDownLatch(1);
@@ -200,7 +201,7 @@ class DeadlinesTest {
     @Test
     void cancellingAtTheMomentItComesHarmsNothing() {
         VirtualTimeScheduler.reset();
-        Deadlines real = new Deadlines(System::nanoTime);
+        Deadlines real = new Deadlines(new ReactorTimers(System::nanoTime));
         AtomicInteger came = new AtomicInteger();
         int rounds = Rounds.of(10_000);
         for (int round = 0; round < rounds; round++) {

@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.waiting;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.redislock.internal.lease.LeaseClock;
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.QueueStore;
@@ -36,7 +37,8 @@ class PlacePropertyTest implements QueueStore {
     @Test
     void exactlyTheEarliestBecomesFirst() {
         Random random = new Random(1);
-        ProcessQueues queues = new ProcessQueues(null, new Closing(Time.SYSTEM), Time.SYSTEM, () -> 0);
+        Time virtual = Time.of(LeaseClock.system());
+        ProcessQueues queues = new ProcessQueues(null, new Closing(virtual), virtual, () -> 0);
         for (int step = 0; step < 20_000; step++) {
             int event = random.nextInt(12);
             if (event == 0 && waiting.size() < 8) {

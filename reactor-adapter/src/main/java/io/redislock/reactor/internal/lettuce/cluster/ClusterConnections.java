@@ -13,12 +13,12 @@ import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
 import io.redislock.reactor.internal.lettuce.pubsub.PubSub;
 import io.redislock.reactor.internal.operator.Stragglers;
 import io.redislock.reactor.internal.store.KeyWatcher;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.BitSet;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -26,7 +26,6 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
-import reactor.core.scheduler.Schedulers;
 import reactor.util.Logger;
 import reactor.util.Loggers;
 
@@ -73,7 +72,7 @@ public final class ClusterConnections extends Connections {
     /** Connects to the masters that the client knows, which may be out of date. Never fails. */
     Mono<Void> connect() {
         Set<String> masters = slots.masters();
-        return Stragglers.collect(masters.stream().map(this::connect).toList(), START_GRACE)
+        return Stragglers.collect(masters.stream().map(this::connect).toList(), START_GRACE, Time.SYSTEM.timers())
                 .doOnNext(connected -> refresh.request(connected.size() < masters.size()))
                 .then();
     }
@@ -181,7 +180,7 @@ public final class ClusterConnections extends Connections {
     }
 
     private static void later(Runnable sending) {
-        Schedulers.parallel().schedule(sending, PAUSE.toMillis(), TimeUnit.MILLISECONDS);
+        Time.SYSTEM.schedule(sending, PAUSE);
     }
 
     private String addressOf(PrimaryConnection connection) {
@@ -207,11 +206,11 @@ public final class ClusterConnections extends Connections {
             if (!slots.masters().contains(address) && !lost.isAskedFirst()) {
                 // A question to this server alone is sent again without a connection, and leads back here.
                 Duration pause = lost.outbox().connection() == null ? PAUSE : Duration.ZERO;
-                return Mono.delay(pause).doOnNext(tick -> lost.disconnect()).then(Mono.empty());
+                return Time.SYSTEM.delay(pause).doOnNext(tick -> lost.disconnect()).then(Mono.empty());
             }
             refresh.request(true);
             return connecting.apply(nodes.at(address))
-                    .onErrorResume(failure -> Mono.delay(REFRESH_GRACE).then(Mono.error(failure)));
+                    .onErrorResume(failure -> Time.SYSTEM.delay(REFRESH_GRACE).then(Mono.error(failure)));
         });
     }
 

@@ -10,6 +10,7 @@ import io.lettuce.core.cluster.models.partitions.RedisClusterNode;
 import io.redislock.reactor.internal.lettuce.command.Redirection;
 import io.redislock.reactor.internal.lettuce.connection.Endpoint;
 import io.redislock.reactor.internal.lettuce.connection.HiddenField;
+import io.redislock.reactor.internal.time.LibraryThreads;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashSet;
@@ -24,7 +25,6 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
-import reactor.core.scheduler.Schedulers;
 import reactor.util.Logger;
 import reactor.util.Loggers;
 
@@ -90,7 +90,7 @@ final class ClusterNodes {
     private Mono<NodeView> viewOf(String source, @Nullable StatefulRedisConnection<String, String> open) {
         return Mono.defer(() -> open == null
                         ? at(source).query(redis -> redis.clusterNodes()) : Endpoint.commands(open).clusterNodes())
-                .publishOn(Schedulers.parallel())
+                .publishOn(LibraryThreads.connecting())
                 .map(reply -> accept(NodeView.parse(source, reply, filter)))
                 .doOnError(failure -> LOG.debug("No topology from {}: {}", source, failure.getMessage()))
                 .onErrorComplete();

@@ -1,9 +1,8 @@
 package io.redislock.reactor.internal.lettuce.cluster;
 
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
-import reactor.core.publisher.Mono;
-import reactor.core.scheduler.Schedulers;
 
 /** Runs a task in the background once for a burst of requests: at once, and after a pause if more have come since. */
 final class Throttle {
@@ -19,7 +18,7 @@ final class Throttle {
 
     void request() {
         if (requests.getAndIncrement() == 0) {
-            Schedulers.parallel().schedule(this::run);
+            Time.SYSTEM.timers().schedule(this::run);
         }
     }
 
@@ -28,7 +27,7 @@ final class Throttle {
         try {
             task.run();
         } finally {
-            Mono.delay(PAUSE).filter(tick -> requests.addAndGet(-served) > 0).subscribe(tick -> run());
+            Time.SYSTEM.delay(PAUSE).filter(tick -> requests.addAndGet(-served) > 0).subscribe(tick -> run());
         }
     }
 }

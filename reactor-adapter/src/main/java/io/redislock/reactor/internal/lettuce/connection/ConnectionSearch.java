@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.lettuce.connection;
 import io.lettuce.core.RedisBusyException;
 import io.lettuce.core.RedisCommandTimeoutException;
 import io.netty.channel.ConnectTimeoutException;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeoutException;
@@ -50,10 +51,10 @@ final class ConnectionSearch {
         }
         reason = why;
         beganNanos = System.nanoTime();
-        running = Mono.defer(() -> Mono.delay(pause()))
+        running = Mono.defer(() -> Time.SYSTEM.delay(pause()))
                 .repeat()
                 .startWith(0L)
-                .delaySubscription(firstPause)
+                .delaySubscription(firstPause, Time.SYSTEM.timers())
                 .onBackpressureDrop()
                 .flatMap(tick -> attempt.doOnError(this::failed).onErrorComplete().then(), TRIES_AT_ONCE)
                 .subscribe();

@@ -11,13 +11,13 @@ import io.lettuce.core.api.reactive.RedisReactiveCommands;
 import io.lettuce.core.codec.StringCodec;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.lettuce.command.Redirection;
+import io.redislock.reactor.internal.lettuce.loop.Dialing;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.CompletionStage;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import reactor.core.publisher.Mono;
-import reactor.core.scheduler.Schedulers;
 
 /**
  * Opens connections to one URI. A connection that arrives after a cancel is closed, so an operator that can drop a
@@ -104,13 +104,14 @@ public final class Endpoint {
     }
 
     private Mono<StatefulRedisConnection<String, String>> open(RedisURI address) {
-        return pubSub ? Mono.from(offloaded(() -> client.connectPubSubAsync(StringCodec.UTF8, address)))
-                : offloaded(() -> client.connectAsync(StringCodec.UTF8, address));
+        return pubSub ? Mono.from(Dialing.connect(() -> client.connectPubSubAsync(StringCodec.UTF8, address)))
+                : Dialing.connect(() -> client.connectAsync(StringCodec.UTF8, address));
     }
 
     private <T> Mono<T> within(Duration limit, Mono<T> reply) {
         return reply.timeout(limit, Mono.error(() ->
-                new RedisCommandTimeoutException(name() + " did not answer within " + limit.toMillis() + " ms")));
+                new RedisCommandTimeoutException(name() + " did not answer within " + limit.toMillis() + " ms")),
+                Time.SYSTEM.timers());
     }
 
     /** Not {@code RedisURI.toString()}, which blocks until it has the credentials. */
@@ -119,11 +120,6 @@ public final class Endpoint {
             return "The primary of " + WireText.shown(uri.getSentinelMasterId());
         }
         return uri.getSocket() != null ? uri.getSocket() : Redirection.address(uri);
-    }
-
-    /** Even Lettuce's asynchronous connects may block, to resolve a name or credentials. */
-    static <T> Mono<T> offloaded(Supplier<CompletionStage<T>> connecting) {
-        return Mono.fromCompletionStage(connecting).subscribeOn(Schedulers.boundedElastic());
     }
 
     static RedisURI copy(RedisURI uri, List<RedisURI> sentinels, Duration limit) {

@@ -1,8 +1,14 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
+import io.lettuce.core.CommandListenerWriter;
+import io.lettuce.core.RedisChannelHandler;
+import io.lettuce.core.RedisChannelWriter;
 import io.lettuce.core.RedisClient;
+import io.lettuce.core.api.StatefulConnection;
 import io.lettuce.core.cluster.RedisClusterClient;
+import io.lettuce.core.protocol.CommandExpiryWriter;
 import io.lettuce.core.protocol.DefaultEndpoint;
+import io.netty.channel.Channel;
 import java.lang.reflect.Field;
 import org.jspecify.annotations.Nullable;
 
@@ -37,6 +43,22 @@ public enum HiddenField {
             return known.get(owner);
         } catch (ReflectiveOperationException | RuntimeException changed) {
             throw new IllegalStateException("This version of Lettuce hides " + what, changed);
+        }
+    }
+
+    /** The socket of a connection; {@code null} while it has none, or if this version of Lettuce hides it. */
+    public static @Nullable Channel channelOf(StatefulConnection<?, ?> connection) {
+        try {
+            RedisChannelWriter writer = ((RedisChannelHandler<?, ?>) connection).getChannelWriter();
+            if (writer instanceof CommandListenerWriter outer) {
+                writer = outer.getDelegate();
+            }
+            if (writer instanceof CommandExpiryWriter outer) {
+                writer = outer.getDelegate();
+            }
+            return (Channel) CHANNEL.of(writer, "the channel of a connection");
+        } catch (RuntimeException changed) {
+            return null;
         }
     }
 }

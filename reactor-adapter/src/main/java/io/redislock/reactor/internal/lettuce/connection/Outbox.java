@@ -5,12 +5,13 @@ import io.lettuce.core.protocol.RedisCommand;
 import io.lettuce.core.tracing.TraceContext;
 import io.lettuce.core.tracing.TraceContextProvider;
 import io.lettuce.core.tracing.Tracing;
+import io.netty.channel.Channel;
 import io.netty.util.concurrent.EventExecutor;
 import io.netty.util.internal.ThreadExecutorMap;
 import io.redislock.reactor.internal.lettuce.command.RequestQueue;
 import io.redislock.reactor.internal.lettuce.command.Sender;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
-import java.time.Duration;
+import io.redislock.reactor.internal.lettuce.loop.LoopWatch;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -37,8 +38,8 @@ import reactor.util.context.ContextView;
  * overtake another. No command is left behind: adding one either finds a pending task that will send it, or creates
  * that task.
  *
- * <p>The event loop is known from the encoding of a command, and changes with each reconnect. Until it is known,
- * Lettuce gets each command by itself.
+ * <p>The event loop changes with each reconnect, which the encoding of a command reveals. If it is not known at first,
+ * Lettuce gets each command by itself until then.
  *
  * <p>Where the client bounds its request queue, commands that it would reject stay here until earlier ones have ended.
  */
@@ -47,8 +48,6 @@ public final class Outbox implements Sender {
     /** Tried at 1 to 512 in flight: a quarter has less throughput at 16, an eighth two thirds of it. */
     private static final int SHARE = 2;
 
-    /** An event loop that is merely busy gets to a task sooner. */
-    private static final long BLOCKED_NANOS = Duration.ofMillis(400).toNanos();
 
     private static final int NONE = 0;
     /** There is a task that will send all unsent commands. */
@@ -67,8 +66,8 @@ public final class Outbox implements Sender {
     private volatile @Nullable Thread reservedFor;
     private final Runnable send = this::send;
     private volatile @Nullable EventExecutor eventLoop;
-    private volatile boolean loopRan = true;
-    private volatile long checkedNanos;
+    private volatile @Nullable LoopWatch watch;
+    private volatile boolean replaced;
     /** Whether more commands are about to follow. Used on the event loop only. */
     private boolean held;
 
@@ -82,6 +81,10 @@ public final class Outbox implements Sender {
             this.requestQueue = new RequestQueue(connection.getOptions().getRequestQueueSize(), unsent,
                     () -> sendLater(Objects.requireNonNull(eventLoop)));
             this.eventLoop = connection.getResources().eventExecutorGroup().next(); // so that none goes uncounted
+        }
+        Channel channel = connection == null ? null : HiddenField.channelOf(connection);
+        if (channel != null) {
+            runsOn(channel.eventLoop());
         }
     }
 
@@ -132,7 +135,13 @@ public final class Outbox implements Sender {
         }
         unsent.add(command);
         unsentCount.incrementAndGet();
-        if (loop.inEventLoop()) {
+        LoopWatch watching = watch;
+        if (watching != null) {
+            watching.begin();
+        }
+        if (replaced) {
+            giveUp();
+        } else if (loop.inEventLoop()) {
             if (!held) {
                 sendIfMany(loop);
             }
@@ -190,23 +199,42 @@ public final class Outbox implements Sender {
     public void encoding() {
         EventExecutor here = ThreadExecutorMap.currentExecutor();
         if (here != null && here != eventLoop) {
-            eventLoop = here;
+            runsOn(here);
         }
+        advanced();
     }
 
-    /** Begins to find out whether the event loop is blocked. */
-    void checkLoop() {
-        EventExecutor loop = eventLoop;
-        if (loop != null && !loop.isShuttingDown() && loopRan) {
-            checkedNanos = System.nanoTime();
-            loopRan = false;
-            loop.execute(() -> loopRan = true);
+    private void runsOn(EventExecutor loop) {
+        eventLoop = loop;
+        watch = new LoopWatch(loop, () -> loop == eventLoop && !replaced && inFlight.get() > 0,
+                () -> primary.blocked(this));
+    }
+
+    private void advanced() {
+        LoopWatch watching = watch;
+        if (watching != null) {
+            watching.advanced();
         }
     }
 
     @Override
     public boolean isBlocked() {
-        return !loopRan && System.nanoTime() - checkedNanos > BLOCKED_NANOS;
+        LoopWatch watching = watch;
+        return watching != null && watching.isBlocked();
+    }
+
+    /**
+     * The connection was replaced or closed. Commands that Lettuce has not been given fail as if it were broken, and so
+     * are sent on the next one. That does not wait for the event loop, which may be blocked.
+     */
+    void giveUp() {
+        replaced = true;
+        for (StoreCommand<?> next = unsent.poll(); next != null; next = unsent.poll()) {
+            unsentCount.decrementAndGet();
+            if (!next.isDone()) {
+                next.completeExceptionally(primary.notConnected());
+            }
+        }
     }
 
     int inFlight() {
@@ -216,6 +244,7 @@ public final class Outbox implements Sender {
     @Override
     public void ended() {
         inFlight.decrementAndGet();
+        advanced();
     }
 
     /** A reservation delays only the commands of the thread that has it. */

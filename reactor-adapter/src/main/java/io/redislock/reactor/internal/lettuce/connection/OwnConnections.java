@@ -3,6 +3,9 @@ package io.redislock.reactor.internal.lettuce.connection;
 import io.lettuce.core.AbstractRedisClient;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
+import io.redislock.reactor.internal.operator.MonoSignalOn;
+import io.redislock.reactor.internal.time.LibraryThreads;
+import io.redislock.reactor.internal.time.Time;
 import java.util.Objects;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -41,10 +44,10 @@ public abstract class OwnConnections {
      * @param closing closes a result that comes after a cancel, see {@link MonoDiscardOnCancel}
      */
     public final <T> Mono<T> opening(Supplier<Use<T>> preparing, Consumer<T> closing, @Nullable Scheduler scheduler) {
-        return closed(closing, scheduler, () -> Mono.fromCallable(() -> {
+        return forCaller(closing, scheduler, () -> Mono.fromCallable(() -> {
             requireAutoReconnect();
             return preparing.get();
-        }).subscribeOn(Schedulers.boundedElastic()).flatMap(use -> connecting(use::opened).map(use::on)));
+        }).subscribeOn(LibraryThreads.connecting()).flatMap(use -> connecting(use::opened).map(use::on)));
     }
 
     /** Where signals go when the options of the user's client move them off the event loop; else {@code null}. */
@@ -70,8 +73,14 @@ public abstract class OwnConnections {
         return Objects.requireNonNull(connecting.block());
     }
 
+    /** As {@link #closed}, for a subscriber of the application. */
+    public static <T> Mono<T> forCaller(Consumer<? super T> closing, @Nullable Scheduler scheduler,
+            Supplier<Mono<T>> opening) {
+        return closed(closing, scheduler, () -> new MonoSignalOn<>(opening.get(), Time.SYSTEM.threads()));
+    }
+
     /** A connection, or what is made of it, that is closed when it comes after a cancel. */
-    public static <T> Mono<T> closed(Consumer<? super T> closing, @Nullable Scheduler scheduler,
+    static <T> Mono<T> closed(Consumer<? super T> closing, @Nullable Scheduler scheduler,
             Supplier<Mono<T>> opening) {
         return new MonoDiscardOnCancel<>(() -> new MonoDiscardOnCancel.Source<>() {
 

@@ -7,6 +7,7 @@ import io.lettuce.core.RedisException;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.lettuce.command.ErrorHint;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
+import io.redislock.reactor.internal.lettuce.loop.LoopWatch;
 import io.redislock.reactor.internal.lettuce.pubsub.PubSub;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.StoreFailure;
@@ -19,18 +20,16 @@ import java.time.Duration;
 import java.util.Objects;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
-import reactor.core.scheduler.Schedulers;
 
 /**
  * The connection to the server that accepts writes. Lettuce reconnects it when it breaks, at growing intervals. That is
- * not enough when a server falls silent without a sign, is demoted, or has another address now. So further connections
- * are tried, and the first that leads to a primary replaces this one:
+ * not enough when a server falls silent without a sign, is demoted or has another address now, or when the event loop
+ * is blocked. So further connections are tried, and the first that leads to a primary replaces this one:
  *
  * <pre>
  *              no answer in time, disconnected, writes refused              a try has failed
@@ -48,7 +47,6 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     /** Lettuce reconnects at once where that is possible, and a slow server may still answer. */
     private static final Duration FIRST_PAUSE = Duration.ofMillis(250);
     private static final String NO_CONNECTION = "there is no connection";
-    static final String BLOCKED = "the event loop of the connection is blocked, perhaps by work under a lock";
 
     private static final AtomicIntegerFieldUpdater<PrimaryConnection> CHECKING =
             AtomicIntegerFieldUpdater.newUpdater(PrimaryConnection.class, "checking");
@@ -56,7 +54,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     private final Mono<StatefulRedisConnection<String, String>> another;
     private final Mono<StatefulRedisConnection<String, String>> beside;
     private final ConnectionSearch search;
-    private final Deadlines timeouts = new Deadlines(System::nanoTime);
+    private final Deadlines timeouts = new Deadlines(Time.SYSTEM);
     private final Window window;
     /** To be sent when a server accepts them, unless they are withdrawn before. */
     private final Queue<StoreCommand<?>> parked = new ConcurrentLinkedQueue<>();
@@ -220,7 +218,8 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     /** Why a command is not sent, as a clause. */
     String obstacle() {
         String reason = search.reason();
-        return reason != null ? reason : outbox.isBlocked() ? BLOCKED : "the connection has a backlog of commands";
+        return outbox.isBlocked() ? LoopWatch.BLOCKED
+                : reason != null ? reason : "the connection has a backlog of commands";
     }
 
     // ---- what is seen of the server -------------------------------------------------------------------------------
@@ -237,20 +236,25 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     private void checkSoon() {
         if (checking == 0 && CHECKING.compareAndSet(this, 0, 1)) {
             heard = false;
-            Schedulers.parallel().schedule(this::check, SILENCE.toMillis(), TimeUnit.MILLISECONDS);
+            Time.SYSTEM.schedule(this::check, SILENCE);
         }
     }
 
     private void check() {
         boolean silent = !heard;
-        boolean blocked = outbox.isBlocked();
-        outbox.checkLoop();
         checking = 0;
         if (outbox.inFlight() > 0 && !closed) {
             if (silent) {
-                search(blocked ? BLOCKED : "Redis does not answer");
+                search("Redis does not answer");
             }
             checkSoon();
+        }
+    }
+
+    /** The event loop of a connection is blocked. Another connection may get one that is free. */
+    void blocked(Outbox stuck) {
+        if (stuck == outbox && stuck.inFlight() > 0 && !isOver()) {
+            search.begin(LoopWatch.BLOCKED, Duration.ZERO);
         }
     }
 
@@ -361,11 +365,11 @@ public final class PrimaryConnection extends Connections implements RedisConnect
 
     /** Uses this connection if another than the present one is needed, else closes it. */
     public void replace(StatefulRedisConnection<String, String> made) {
-        StatefulRedisConnection<String, String> old;
+        Outbox old;
         Session previous;
         synchronized (this) {
-            old = outbox.connection();
-            if (isOver() || !search.succeeded() && old != null) {
+            old = outbox;
+            if (isOver() || !search.succeeded() && old.connection() != null) {
                 made.closeAsync();
                 return;
             }
@@ -379,21 +383,23 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     }
 
     /** What the connection has not answered is sent again. */
-    private void drop(@Nullable StatefulRedisConnection<String, String> old) {
-        if (old != null) {
-            old.removeListener(this);
-            AbruptClose.close(old);
+    private void drop(Outbox old) {
+        StatefulRedisConnection<String, String> connection = old.connection();
+        if (connection != null) {
+            connection.removeListener(this);
+            AbruptClose.close(connection);
         }
+        old.giveUp();
     }
 
     /** Another server has the keys of this one. What is unanswered goes there, and a later command connects again. */
     public void disconnect() {
-        StatefulRedisConnection<String, String> old;
+        Outbox old;
         Session previous;
         synchronized (this) {
             search.end();
             refusing = false;
-            old = outbox.connection();
+            old = outbox;
             outbox = new Outbox(this, null);
             previous = nextSession();
         }

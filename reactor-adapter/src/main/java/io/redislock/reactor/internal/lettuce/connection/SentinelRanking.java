@@ -4,7 +4,9 @@ import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.codec.StringCodec;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
+import io.redislock.reactor.internal.lettuce.loop.Dialing;
 import io.redislock.reactor.internal.operator.Stragglers;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -60,7 +62,9 @@ final class SentinelRanking {
         // The fastest answer is not enough: the nearest Sentinel may be the stale one.
         Mono<RedisURI> majority = Flux.merge(answers).skip(answers.size() / 2).next();
         Mono<RedisURI> firstListed = Flux.concat(answers).next();
-        return Mono.firstWithSignal(majority, firstListed).then(Stragglers.collect(answers, GRACE)).map(this::rank);
+        return Mono.firstWithSignal(majority, firstListed)
+                .then(Stragglers.collect(answers, GRACE, Time.SYSTEM.timers()))
+                .map(this::rank);
     }
 
     /** The primary by the most recent report, without asking again. */
@@ -84,9 +88,10 @@ final class SentinelRanking {
     @SuppressWarnings("deprecation") // the successor of reactive() needs Lettuce 7.8
     private Mono<RedisURI> ask(RedisURI sentinel, Duration limit) {
         return Mono.usingWhen(
-                        Endpoint.offloaded(() -> client.connectSentinelAsync(StringCodec.UTF8,
+                        Dialing.connect(() -> client.connectSentinelAsync(StringCodec.UTF8,
                                 Endpoint.copy(uri, List.of(sentinel), limit))),
-                        connection -> connection.reactive().master(uri.getSentinelMasterId()).timeout(limit),
+                        connection -> connection.reactive().master(uri.getSentinelMasterId())
+                                .timeout(limit, Time.SYSTEM.timers()),
                         connection -> Mono.fromFuture(connection.closeAsync()))
                 .doOnNext(master -> {
                     reports.put(sentinel, new Report(master));

@@ -8,13 +8,14 @@ import io.redislock.reactor.internal.lettuce.command.ErrorHint;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
+import io.redislock.reactor.internal.lettuce.loop.LoopWatch;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Deadline;
+import io.redislock.reactor.internal.time.Time;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Objects;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
 import java.util.function.Consumer;
@@ -25,7 +26,6 @@ import reactor.core.CoreSubscriber;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
 import reactor.core.publisher.Sinks;
-import reactor.core.scheduler.Schedulers;
 
 /**
  * One command and its reply as a {@code Mono}, with a timeout after which the command is still observed.
@@ -198,8 +198,8 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             }
             lastError = Objects.requireNonNullElse(replied.askingRefusal(), error);
             if (kind == RedisError.BUSY) {
-                return sendsAgain(copy(replied), resent, again -> Schedulers.parallel().schedule(
-                        () -> serverOf(replied).send(again), BUSY_PAUSE.toMillis(), TimeUnit.MILLISECONDS));
+                return sendsAgain(copy(replied), resent, again -> Time.SYSTEM.schedule(
+                        () -> serverOf(replied).send(again), BUSY_PAUSE));
             }
             Consumer<StoreCommand<?>> redirection = call.connections.redirection(call.request.key(), replied, error);
             return redirection != null && sendsAgain(call.request.command(this), resent, redirection::accept);
@@ -282,8 +282,8 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                 tellTimedOut(true, end);
             } else {
                 // Lettuce may be about to write it all the same, see StoreCommand. So check again before reporting.
-                Schedulers.parallel().schedule(() -> tellTimedOut(current != null && current.timesWritten() > 0, end),
-                        WITHDRAWAL_GRACE.toNanos(), TimeUnit.NANOSECONDS);
+                Time.SYSTEM.schedule(() -> tellTimedOut(current != null && current.timesWritten() > 0, end),
+                        WITHDRAWAL_GRACE);
             }
         }
 
@@ -294,7 +294,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             StoreCommand<R> current = command;
             String message = mayHaveRun
                     ? "Redis did not answer within " + call.timeout.toMillis() + " ms; the command may have run"
-                            + (current != null && current.isEventLoopBlocked() ? "; " + PrimaryConnection.BLOCKED : "")
+                            + (current != null && current.isEventLoopBlocked() ? "; " + LoopWatch.BLOCKED : "")
                     : "the command was not sent within " + call.timeout.toMillis() + " ms: "
                             + (lastError == null ? server().obstacle() : "Redis answered " + lastError);
             takeSubscriber().onError(StoreFailure.timedOut(message, null, mayHaveRun, end.over.asMono(),

@@ -10,13 +10,12 @@ import io.lettuce.core.protocol.ProtocolVersion;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.lettuce.pubsub.PubSub;
 import io.redislock.reactor.internal.store.KeyWatcher;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import reactor.core.publisher.Mono;
-import reactor.core.scheduler.Schedulers;
 
 /**
  * Server-assisted tracking: the server remembers which keys this connection has read, and pushes a message when one of
@@ -107,8 +106,7 @@ final class Tracking implements PushListener {
                 fallBack(failure.getMessage()
                         + (RedisError.of(failure) == RedisError.DENIED ? ". Grant +client|tracking" : ""));
             } else if (connection.isOpen()) {
-                Schedulers.parallel().schedule(() -> switchOn(connection, forConnection), AGAIN_AFTER.toMillis(),
-                        TimeUnit.MILLISECONDS);
+                Time.SYSTEM.schedule(() -> switchOn(connection, forConnection), AGAIN_AFTER);
             }
         });
     }

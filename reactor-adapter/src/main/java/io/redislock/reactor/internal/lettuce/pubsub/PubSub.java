@@ -9,6 +9,7 @@ import io.redislock.reactor.internal.lettuce.command.ScriptOutput;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.Subscriptions;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -32,7 +33,8 @@ import reactor.util.retry.Retry;
 public final class PubSub {
 
     private static final Retry RECONNECT = Retry.backoff(Long.MAX_VALUE, Duration.ofMillis(100))
-            .maxBackoff(Duration.ofMinutes(1)).transientErrors(true).filter(failure -> !isRefusal(failure));
+            .maxBackoff(Duration.ofMinutes(1)).transientErrors(true).filter(failure -> !isRefusal(failure))
+            .scheduler(Time.SYSTEM.timers());
     private static final Logger LOG = Loggers.getLogger(PubSub.class);
 
     private record Publishing(Dialect dialect, Map<String, PublishingScript> scripts) {

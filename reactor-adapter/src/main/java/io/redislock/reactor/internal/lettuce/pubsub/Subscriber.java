@@ -66,7 +66,7 @@ final class Subscriber extends RedisPubSubAdapter<String, String>
                 .then(call(unusedKey, dialect::subscribe))
                 .then(unsubscribe)
                 .thenReturn(subscriptions)
-                .concatWith(Mono.delay(HEARTBEAT).then(unsubscribe).repeat().then(Mono.empty()))
+                .concatWith(Time.SYSTEM.delay(HEARTBEAT).then(unsubscribe).repeat().then(Mono.empty()))
                 .doOnError(failure::tryEmitValue)
                 .onErrorComplete();
         return Flux.merge(sendCommands().then(Mono.empty()), working, failure.asMono().flatMap(Mono::error));
@@ -93,7 +93,8 @@ final class Subscriber extends RedisPubSubAdapter<String, String>
     private Mono<Void> call(String key,
             BiFunction<RedisPubSubReactiveCommands<String, String>, String, Mono<?>> command) {
         return Mono.defer(() -> command.apply(redis, key).then())
-                .timeout(TIMEOUT, Mono.error(() -> new RedisConnectionException("Redis does not answer")))
+                .timeout(TIMEOUT, Mono.error(() -> new RedisConnectionException("Redis does not answer")),
+                        Time.SYSTEM.timers())
                 .onErrorResume(error -> RedisError.of(error).isRedirection(),
                         moved -> Mono.fromRunnable(() -> subscriptions.failed(key)));
     }

@@ -12,18 +12,17 @@ import io.redislock.reactor.internal.store.Replicated;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.Deadlines;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.MonoSink;
-import reactor.core.scheduler.Schedulers;
 import reactor.util.Logger;
 import reactor.util.Loggers;
 
@@ -47,7 +46,7 @@ final class Acknowledgements {
     private final Connections connections;
     private final Session session;
     private final RequiredReplicas replicas;
-    private final Deadlines timeouts = new Deadlines(System::nanoTime);
+    private final Deadlines timeouts = new Deadlines(Time.SYSTEM);
 
     /** This field and the next three are guarded by this object's monitor. */
     private final Set<Write> waiting = new LinkedHashSet<>();
@@ -183,8 +182,7 @@ final class Acknowledgements {
     }
 
     private static void after(int pauses, Runnable task) {
-        Schedulers.parallel().schedule(task, Math.min(pauses * PAUSE_STEP_MILLIS, LONGEST_PAUSE_MILLIS),
-                TimeUnit.MILLISECONDS);
+        Time.SYSTEM.schedule(task, Duration.ofMillis(Math.min(pauses * PAUSE_STEP_MILLIS, LONGEST_PAUSE_MILLIS)));
     }
 
     private synchronized Mono<WaitConnection> connected() {

@@ -14,14 +14,20 @@ import io.lettuce.core.protocol.Command;
 import io.lettuce.core.protocol.CommandArgs;
 import io.lettuce.core.protocol.CommandType;
 import io.lettuce.core.protocol.RedisCommand;
+import io.netty.channel.Channel;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
+import io.redislock.reactor.internal.lettuce.connection.HiddenField;
+import io.redislock.reactor.internal.lettuce.loop.LoopWatch;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
@@ -40,6 +46,9 @@ final class WaitConnection implements RedisConnectionStateListener {
     private final RequiredReplicas replicas;
     private final Duration patience;
     private final AtomicBoolean open = new AtomicBoolean(true);
+    private final @Nullable LoopWatch watch;
+    /** Ends the wait for the present batch early, when its reply cannot be read. */
+    private volatile Sinks.@Nullable Empty<Void> awaited;
     /** What the next WAIT asks for: the fixed number, or the latest count of connected replicas. */
     private volatile int required;
 
@@ -62,6 +71,9 @@ final class WaitConnection implements RedisConnectionStateListener {
         this.replicas = replicas;
         this.required = replicas.count();
         this.patience = GRACE.plus(connectTime);
+        Channel channel = HiddenField.channelOf(connection);
+        this.watch = channel == null ? null : new LoopWatch(channel.eventLoop(), () -> awaited != null,
+                () -> Optional.ofNullable(awaited).ifPresent(Sinks.Empty::tryEmitEmpty));
         connection.addListener(this);
     }
 
@@ -132,8 +144,15 @@ final class WaitConnection implements RedisConnectionStateListener {
     }
 
     private Mono<Count> send(List<RedisCommand<String, String, ?>> batch, Mono<Count> count, Duration time) {
+        Sinks.Empty<Void> blocked = Sinks.empty();
+        awaited = blocked;
         connection.dispatch(batch);
-        return count.timeout(time.plus(patience), Mono.error(() -> new RedisException("Redis did not answer WAIT")))
+        if (watch != null) {
+            watch.begin();
+        }
+        return count.timeout(Time.SYSTEM.delay(time.plus(patience)).then().or(blocked.asMono()),
+                        Mono.error(() -> new RedisException("Redis did not answer WAIT")))
+                .doOnTerminate(() -> awaited = null)
                 .doOnError(failure -> !(failure instanceof StoreFailure), failure -> close());
     }
 

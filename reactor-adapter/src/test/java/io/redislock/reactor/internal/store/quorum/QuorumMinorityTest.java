@@ -17,6 +17,7 @@ import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.support.VirtualLocks;
 import io.redislock.reactor.support.VirtualTime;
 import io.redislock.test.internal.InMemoryLockStore;
@@ -52,7 +53,7 @@ class QuorumMinorityTest {
     private final InMemoryLockStore first = servers.get(0);
     private final InMemoryLockStore second = servers.get(1);
     private final InMemoryLockStore third = servers.get(2);
-    private final LockStore quorum = new QuorumLockStore(List.copyOf(servers));
+    private final LockStore quorum = new QuorumLockStore(List.copyOf(servers), Time.of(LeaseClock.system()));
     private final OwnerToken token = new OwnerTokens(new SecureRandom()).next();
 
     // ---- what is answered -----------------------------------------------------------------------------------------

@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.internal.connection;
 
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.concurrent.CompletionException;
 import java.util.function.Supplier;
@@ -134,7 +135,8 @@ public final class LocksConnection {
         return builder.connect()
                 .doOnNext(locks -> connected(locks, start)) // before retryWhen, which can drop it on a cancel
                 .doOnError(this::failedAgain)
-                .retryWhen(Retry.backoff(Long.MAX_VALUE, FIRST_RETRY).maxBackoff(LONGEST_RETRY))
+                .retryWhen(Retry.backoff(Long.MAX_VALUE, FIRST_RETRY).maxBackoff(LONGEST_RETRY)
+                        .scheduler(Time.SYSTEM.timers()))
                 .subscribe();
     }
 

@@ -12,6 +12,8 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.composed.Candidacy;
 import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.time.Time;
+import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.transaction.EnclosingTransactions;
 import java.time.Duration;
 import java.util.List;
@@ -189,6 +191,10 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     private <T> Mono<T> notReached(String key, @Nullable LockOptions acquiring) {
         LockKey.of("", key);
         return Mono.deferContextual(context -> {
+            WorkScope work = WorkScope.ofAcquisition(context);
+            if (work != null) {
+                work.servedBy(Time.SYSTEM);
+            }
             Candidacy.endWhen(context, () -> !connection.isRunning());
             String closed = connection.isRunning() ? "" : ", and " + Unavailable.CLOSED;
             LockUnavailableException failure = new LockUnavailableException(key,

@@ -1,8 +1,8 @@
 package io.redislock.spring.boot.internal.transaction;
 
+import io.redislock.reactor.internal.time.Time;
 import java.lang.reflect.Method;
 import java.time.Duration;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 import io.redislock.LocalHold;
@@ -17,7 +17,6 @@ import org.springframework.util.ClassUtils;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
-import reactor.core.scheduler.Schedulers;
 
 /**
  * Limits how long a lock waits for a silent database to end a transaction. One that can no longer commit is abandoned
@@ -32,6 +31,7 @@ final class EndDeadline implements TransactionSynchronization {
     private final Method method;
     private final String key;
     private final Duration expiry;
+    private final Time time;
     private final Runnable abandon;
     private volatile LocalHold.Stage stage = LocalHold.Stage.WORK;
 
@@ -40,6 +40,7 @@ final class EndDeadline implements TransactionSynchronization {
         this.method = method;
         this.key = lock == null ? "" : lock.key();
         this.expiry = scope.expiry();
+        this.time = scope.time();
         this.abandon = abandon;
     }
 
@@ -83,7 +84,7 @@ final class EndDeadline implements TransactionSynchronization {
     private void start(LocalHold.Stage awaited, Runnable overdue) {
         if (started.compareAndSet(false, true)) {
             stage = awaited;
-            timer.update(Schedulers.parallel().schedule(overdue, expiry.toMillis(), TimeUnit.MILLISECONDS));
+            timer.update(time.pause(expiry).subscribe(tick -> overdue.run()));
         }
     }
 

@@ -46,7 +46,7 @@ final class GuardedTransaction implements Activity {
 
     private final Sinks.Empty<Void> ended = Sinks.empty();
     private final Set<GuardedTransaction> children = ConcurrentHashMap.newKeySet();
-    private final TransactionBody body = new TransactionBody();
+    private final TransactionBody body;
     private final FluxSink<Object> caller;
     private final @Nullable GuardedTransaction parent;
     private final @Nullable Set<TransactionSynchronization> callerSynchronizations;
@@ -67,6 +67,7 @@ final class GuardedTransaction implements Activity {
     }
 
     private GuardedTransaction(Method method, WorkScope scope, FluxSink<Object> caller) {
+        this.body = new TransactionBody(scope.time());
         this.caller = caller;
         this.parent = caller.contextView().getOrDefault(GuardedTransaction.class, null);
         this.callerSynchronizations = synchronizations(caller.contextView());

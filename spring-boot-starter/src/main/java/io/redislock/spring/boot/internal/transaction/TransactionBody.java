@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.internal.transaction;
 
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 
 import io.redislock.spring.boot.internal.coroutine.RunningCoroutines;
@@ -22,8 +23,13 @@ final class TransactionBody {
     /** The subscribe call has returned, and with it the statements that it sent synchronously. */
     private final Sinks.Empty<Void> subscribed = Sinks.empty();
     private final RunningCoroutines coroutines = new RunningCoroutines();
+    private final Time time;
     private volatile boolean cancelled;
     private volatile boolean unfinished;
+
+    TransactionBody(Time time) {
+        this.time = time;
+    }
 
     /** Mirrors the method, but completes on {@link #cancel}. After that, does not call the method at all. */
     Flux<Object> run(Publisher<Object> method) {
@@ -58,7 +64,7 @@ final class TransactionBody {
 
     /** For a method that has stopped: leaves time for the statements that a cancel has cut off from it. */
     Mono<Void> statementsSent() {
-        return unfinished ? Mono.delay(ROLLBACK_DELAY).then() : Mono.empty();
+        return unfinished ? time.pause(ROLLBACK_DELAY).then() : Mono.empty();
     }
 
     void close() {

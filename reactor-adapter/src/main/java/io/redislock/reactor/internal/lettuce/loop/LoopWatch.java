@@ -1,0 +1,166 @@
+package io.redislock.reactor.internal.lettuce.loop;
+
+import io.netty.util.concurrent.EventExecutor;
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.time.LoopBudget;
+import io.redislock.reactor.internal.time.Time;
+import java.time.Duration;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+import reactor.util.Logger;
+import reactor.util.Loggers;
+
+/**
+ * Notices that the event loop of a connection is blocked, and logs the code that blocks it.
+ *
+ * <p>While the connection awaits a reply, the loop is given a probe to run. It is blocked when it neither runs the
+ * probe nor handles a command for several ticks of the timer. Ticks are counted in place of time, because a garbage
+ * collection or a suspended process stops the timer too.
+ */
+public final class LoopWatch {
+
+    public static final String BLOCKED = "the event loop of the connection is blocked";
+
+    private static final Duration TICK = Duration.ofMillis(100);
+    private static final int TICKS_WHILE_WAITING = 4;
+    /** A thread that runs may only be loading classes. */
+    private static final int TICKS_WHILE_RUNNING = 7;
+    private static final long WARNING_GAP_NANOS = Duration.ofSeconds(10).toNanos();
+
+    private static final Logger LOG = Loggers.getLogger(LoopWatch.class);
+    /** The watches in this process whose loops are blocked. */
+    private static final AtomicInteger BLOCKED_LOOPS = new AtomicInteger();
+    /** Used on the timer's thread only. */
+    private static long warnedNanos = System.nanoTime() - WARNING_GAP_NANOS;
+
+    private final EventExecutor loop;
+    private final BooleanSupplier awaited;
+    private final Runnable onBlocked;
+
+    /** Known once the loop has run a probe. */
+    private volatile @Nullable LoopBudget budget;
+    private volatile boolean ticking;
+    /** This field and the next three are guarded by this object's monitor. */
+    private boolean probing;
+    private boolean blocked;
+    private int progressSeen;
+    private int stuckTicks;
+
+    /**
+     * @param awaited whether the connection still awaits a reply
+     * @param onBlocked called on the timer's thread, at each tick while the loop is blocked
+     */
+    public LoopWatch(EventExecutor loop, BooleanSupplier awaited, Runnable onBlocked) {
+        this.loop = loop;
+        this.awaited = awaited;
+        this.onBlocked = onBlocked;
+        probe();
+    }
+
+    /** Whether a new connection may be assigned to a blocked loop. */
+    static boolean isAnyBlocked() {
+        return BLOCKED_LOOPS.get() > 0;
+    }
+
+    public synchronized boolean isBlocked() {
+        return blocked;
+    }
+
+    /** The loop has written or read a command. */
+    public void advanced() {
+        LoopBudget known = budget;
+        if (known != null && known.thread() == Thread.currentThread()) {
+            known.advance();
+        }
+    }
+
+    /** A reply is awaited from now on. */
+    public void begin() {
+        if (!ticking) {
+            tickLater();
+        }
+    }
+
+    private synchronized void tickLater() {
+        if (!ticking && probe()) {
+            ticking = true;
+            progressSeen = progress();
+            Time.SYSTEM.schedule(this::tick, TICK);
+        }
+    }
+
+    /** Returns false when the loop is shut down. */
+    private synchronized boolean probe() {
+        if (!probing) {
+            try {
+                loop.execute(this::probed);
+            } catch (RejectedExecutionException shutDown) {
+                return false;
+            }
+            probing = true;
+        }
+        return true;
+    }
+
+    private synchronized void probed() {
+        budget = LoopBudget.of(loop);
+        probing = false;
+        stuckTicks = 0;
+        if (blocked) {
+            blocked = false;
+            BLOCKED_LOOPS.decrementAndGet();
+        }
+    }
+
+    private void tick() {
+        boolean found;
+        boolean undecided;
+        synchronized (this) {
+            ticking = false;
+            stuckTicks = probing && progress() == progressSeen ? stuckTicks + 1 : 0;
+            found = !blocked && stuckTicks >= ticksAllowed();
+            if (found) {
+                blocked = true;
+                BLOCKED_LOOPS.incrementAndGet();
+            }
+            undecided = probing && !blocked && !loop.isShuttingDown();
+        }
+        if (undecided || awaited.getAsBoolean()) {
+            tickLater();
+        }
+        if (found) {
+            warn();
+        }
+        if (isBlocked()) {
+            onBlocked.run();
+        }
+    }
+
+    private int progress() {
+        LoopBudget known = budget;
+        return known == null ? 0 : known.progress();
+    }
+
+    private int ticksAllowed() {
+        LoopBudget known = budget;
+        return known != null && known.thread().getState() == Thread.State.RUNNABLE
+                ? TICKS_WHILE_RUNNING : TICKS_WHILE_WAITING;
+    }
+
+    private void warn() {
+        LoopBudget known = budget;
+        if (known == null || System.nanoTime() - warnedNanos < WARNING_GAP_NANOS) {
+            return;
+        }
+        warnedNanos = System.nanoTime();
+        String key = known.runningKey();
+        Throwable stack = new Throwable("This code blocks " + known.thread().getName());
+        stack.setStackTrace(known.thread().getStackTrace());
+        LOG.warn("The event loop " + known.thread().getName() + " is blocked"
+                + (key == null || key.isEmpty() ? "" : " by code that follows a call on " + WireText.shown(key))
+                + ". Locks move to another loop if one is free, but commands that were already written may time out. "
+                + "Use withLockCallable or publishOn(Schedulers.boundedElastic()) for code that blocks", stack);
+    }
+}

@@ -1,0 +1,88 @@
+package io.redislock.reactor.internal.time;
+
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+import reactor.core.scheduler.Scheduler;
+import reactor.core.scheduler.Schedulers;
+
+/**
+ * The library's own threads, shared by all locks in the process. Reactor's shared schedulers are not used, because any
+ * code in the application can occupy them, and a late timer lets work outlive its lease.
+ *
+ * <pre>
+ *   redislock-timer     renewals, deadlines and timeouts; never the application's code
+ *   redislock-loss      the handlers of a loss: cancelling the work, subscribers of lost(), listeners
+ *   redislock-signal    outcomes that arise on the timer, or on an event loop that has used up its {@link LoopBudget}
+ *   redislock-connect   the steps of connecting that may block
+ * </pre>
+ *
+ * <p>Each starts on first use. Once all locks are closed, each ends as soon as it has no task left.
+ */
+public final class LibraryThreads implements Threads {
+
+    /** A fraction of the allowance for clock drift, by which a lease ends before its key: 12 ms of a second. */
+    private static final Duration LOSS_PATIENCE = Duration.ofMillis(2);
+    /** Several time slices, so that threads that merely compete for a processor do not look stuck. */
+    private static final Duration PATIENCE = Duration.ofMillis(25);
+
+    static final LibraryThreads INSTANCE = new LibraryThreads();
+
+    private final AtomicInteger users = new AtomicInteger();
+    private final OwnThread timer = new OwnThread("redislock-timer", false, this::isRetained);
+    private final OwnThread loss = new OwnThread("redislock-loss", false, this::isRetained);
+    private final OwnThread signal = new OwnThread("redislock-signal", false, this::isRetained);
+    private final OwnThread connect = new OwnThread("redislock-connect", true, this::isRetained);
+    private final GrowingPool losses = new GrowingPool(loss, timer, LOSS_PATIENCE);
+    private final GrowingPool signals = new GrowingPool(signal, timer, PATIENCE);
+    private final Scheduler connecting = Schedulers.fromExecutor(new GrowingPool(connect, timer, PATIENCE));
+
+    private LibraryThreads() {
+    }
+
+    /** For short tasks of the library that may block. */
+    public static Scheduler connecting() {
+        return INSTANCE.connecting;
+    }
+
+    Scheduler timer() {
+        return timer;
+    }
+
+    @Override
+    public boolean tryHere(String key, Runnable code) {
+        return !isTimer() && LoopBudget.tryRun(key, code);
+    }
+
+    @Override
+    public boolean isTimer() {
+        return timer.isCurrent();
+    }
+
+    @Override
+    public void elsewhere(Runnable code) {
+        signals.execute(code);
+    }
+
+    @Override
+    public void announceLoss(Runnable handler) {
+        losses.execute(handler);
+    }
+
+    @Override
+    public Disposable retain() {
+        users.incrementAndGet();
+        Disposable.Swap once = Disposables.swap();
+        once.replace(() -> {
+            users.decrementAndGet();
+            List.of(timer, loss, signal, connect).forEach(OwnThread::endIfUnused);
+        });
+        return once;
+    }
+
+    private boolean isRetained() {
+        return users.get() > 0;
+    }
+}

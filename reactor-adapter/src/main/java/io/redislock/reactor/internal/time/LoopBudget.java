@@ -1,0 +1,101 @@
+package io.redislock.reactor.internal.time;
+
+import java.time.Duration;
+import java.util.concurrent.Executor;
+import java.util.concurrent.RejectedExecutionException;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * The time that the application's code may take from one turn of an event loop.
+ *
+ * <p>Work and subscribers start on the loop that has read the reply, because a change of thread costs more than a third
+ * of the throughput. But one read can hold thousands of replies, and renewals wait until all are handled. So once the
+ * budget is used up, the remaining signals of that turn run elsewhere. The next turn has a new budget.
+ */
+public final class LoopBudget {
+
+    private static final long BUDGET_NANOS = Duration.ofMillis(50).toNanos();
+    /** Finding out when a turn ends takes a task, which less time than this is not worth. */
+    private static final long NEGLIGIBLE_NANOS = Duration.ofMillis(1).toNanos();
+
+    private static final ThreadLocal<@Nullable LoopBudget> CURRENT = new ThreadLocal<>();
+
+    private final Thread thread = Thread.currentThread();
+    private final Executor loop;
+    private long usedNanos;
+    private boolean renewing;
+    private volatile @Nullable String runningKey;
+    private volatile int progress;
+
+    private LoopBudget(Executor loop) {
+        this.loop = loop;
+    }
+
+    /** That of the present thread, which must be the thread of this event loop. */
+    public static LoopBudget of(Executor loop) {
+        LoopBudget budget = CURRENT.get();
+        if (budget == null) {
+            budget = new LoopBudget(loop);
+            CURRENT.set(budget);
+        }
+        return budget;
+    }
+
+    /** Runs the code, unless this is an event loop without budget. What such code causes in turn is a part of it. */
+    static boolean tryRun(String key, Runnable code) {
+        LoopBudget budget = CURRENT.get();
+        if (budget == null || budget.runningKey != null) {
+            code.run();
+        } else if (budget.usedNanos < BUDGET_NANOS) {
+            budget.run(key, code);
+        } else {
+            return false;
+        }
+        return true;
+    }
+
+    private void run(String key, Runnable code) {
+        long startNanos = System.nanoTime();
+        runningKey = key;
+        try {
+            code.run();
+        } finally {
+            runningKey = null;
+            usedNanos += System.nanoTime() - startNanos;
+            if (usedNanos > NEGLIGIBLE_NANOS && !renewing) {
+                renewAfterThisTurn();
+            }
+        }
+    }
+
+    private void renewAfterThisTurn() {
+        renewing = true;
+        try {
+            loop.execute(() -> {
+                usedNanos = 0;
+                renewing = false;
+            });
+        } catch (RejectedExecutionException shutDown) {
+            CURRENT.remove(); // there are no more turns to protect
+        }
+    }
+
+    public Thread thread() {
+        return thread;
+    }
+
+    /** The key whose code the loop is running; {@code null} or empty when that is not known. */
+    public @Nullable String runningKey() {
+        return runningKey;
+    }
+
+    /** The loop has written or read a command, for any connection. To be called on the loop. */
+    public void advance() {
+        progress++;
+    }
+
+    /** A number that changes with each {@link #advance}. */
+    public int progress() {
+        return progress;
+    }
+}

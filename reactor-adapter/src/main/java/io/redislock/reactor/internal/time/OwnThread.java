@@ -1,0 +1,117 @@
+package io.redislock.reactor.internal.time;
+
+import java.util.concurrent.Future;
+import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.scheduler.NonBlocking;
+import reactor.core.scheduler.Scheduler;
+import reactor.core.scheduler.Schedulers;
+import reactor.util.Logger;
+import reactor.util.Loggers;
+
+/**
+ * One daemon thread, which starts with its first task. Unless it is retained, it ends when it has no task left. It
+ * never rejects a task, and disposing a task never interrupts it.
+ *
+ * <p>Not {@code Schedulers.newSingle}, which a scheduler factory replaces and whose tasks run the application's hooks.
+ * Nor an executor with an idle timeout, because BlockHound would report that wait.
+ */
+final class OwnThread implements Scheduler {
+
+    private static final Logger LOG = Loggers.getLogger(LibraryThreads.class);
+
+    private final String name;
+    private final boolean mayBlock;
+    private final BooleanSupplier retained;
+    private @Nullable ScheduledThreadPoolExecutor executor;
+
+    OwnThread(String name, boolean mayBlock, BooleanSupplier retained) {
+        this.name = name;
+        this.mayBlock = mayBlock;
+        this.retained = retained;
+    }
+
+    @Override
+    public Disposable schedule(Runnable task) {
+        return schedule(task, 0, TimeUnit.NANOSECONDS);
+    }
+
+    @Override
+    public synchronized Disposable schedule(Runnable task, long delay, TimeUnit unit) {
+        if (executor == null) {
+            executor = new ScheduledThreadPoolExecutor(1, loop -> newThread("", loop));
+            executor.setRemoveOnCancelPolicy(true);
+        }
+        Future<?> scheduled = executor.schedule(() -> {
+            run(task);
+            if (!retained.getAsBoolean()) {
+                endIfIdle();
+            }
+        }, delay, unit);
+        return () -> {
+            scheduled.cancel(false);
+            endIfUnused();
+        };
+    }
+
+    @Override
+    public Worker createWorker() {
+        return Schedulers.fromExecutor(this::schedule).createWorker();
+    }
+
+    /** The thread ends itself, because shutting an executor down from outside can wait for its lock. */
+    void endIfUnused() {
+        if (!retained.getAsBoolean()) {
+            synchronized (this) {
+                if (executor != null) {
+                    schedule(() -> { });
+                }
+            }
+        }
+    }
+
+    private synchronized void endIfIdle() {
+        if (executor != null && executor.getQueue().isEmpty()) {
+            executor.shutdown();
+            executor = null;
+        }
+    }
+
+    boolean isCurrent() {
+        return Thread.currentThread() instanceof NonBlockingThread current && current.owner == this;
+    }
+
+    /** A thread of the same kind, not yet started. */
+    Thread newThread(String suffix, Runnable body) {
+        Thread thread = mayBlock ? new Thread(null, body, name + suffix, 0, false)
+                : new NonBlockingThread(this, body, name + suffix);
+        thread.setDaemon(true);
+        return thread;
+    }
+
+    static void run(Runnable task) {
+        try {
+            task.run();
+        } catch (Throwable thrown) {
+            LOG.warn("A task on " + Thread.currentThread().getName() + " threw", thrown);
+        }
+    }
+
+    @Override
+    public String toString() {
+        return name;
+    }
+
+    private static final class NonBlockingThread extends Thread implements NonBlocking {
+
+        private final OwnThread owner;
+
+        NonBlockingThread(OwnThread owner, Runnable body, String name) {
+            super(null, body, name, 0, false);
+            this.owner = owner;
+        }
+    }
+}

@@ -1,0 +1,53 @@
+package io.redislock.reactor.internal.time;
+
+import java.util.concurrent.Executor;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+
+/**
+ * Where the application's code runs: its work, subscribers, listeners and cancel handlers. Any of it may be slow, and
+ * must not hold up a thread that other locks depend on.
+ *
+ * <p>The defaults run everything on the present thread, for locks in memory and for simulations.
+ */
+public interface Threads extends Executor {
+
+    /**
+     * Runs the application's code on the present thread, unless that cannot spare the time.
+     *
+     * @param key of the lock that the code belongs to, for the log; empty if there is none
+     * @return false if the code was not run, and belongs {@link #elsewhere}
+     */
+    default boolean tryHere(String key, Runnable code) {
+        code.run();
+        return true;
+    }
+
+    /** Whether the present thread runs the timers, and so none of the application's code. */
+    default boolean isTimer() {
+        return false;
+    }
+
+    /** Runs code that the present thread has no time for. Tasks start in order. */
+    default void elsewhere(Runnable code) {
+        code.run();
+    }
+
+    /** Runs one handler of a loss. It waits for neither a backlog of results nor a slow handler. */
+    default void announceLoss(Runnable handler) {
+        handler.run();
+    }
+
+    /** Runs code that belongs to no lock, here if possible. */
+    @Override
+    default void execute(Runnable code) {
+        if (!tryHere("", code)) {
+            elsewhere(code);
+        }
+    }
+
+    /** Keeps idle threads alive until the result is disposed. */
+    default Disposable retain() {
+        return Disposables.disposed();
+    }
+}

@@ -1,0 +1,62 @@
+package io.redislock.reactor.internal.time;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.redislock.testsupport.Await;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import reactor.core.Disposable;
+import reactor.core.scheduler.NonBlocking;
+
+class OwnThreadTest {
+
+    private final AtomicBoolean retained = new AtomicBoolean();
+    private final OwnThread own = new OwnThread("own", false, retained::get);
+
+    @Test
+    void retainedThreadStaysUntilItIsUnused() {
+        retained.set(true);
+        Thread thread = thread();
+        assertThat(thread()).isSameAs(thread).isInstanceOf(NonBlocking.class).matches(Thread::isDaemon);
+
+        retained.set(false);
+        own.endIfUnused();
+
+        Await.until("it has ended", () -> !thread.isAlive());
+    }
+
+    @Test
+    void threadEndsWhenItsLastTaskIsCancelled() {
+        Disposable later = own.schedule(() -> { }, 1, TimeUnit.HOURS);
+        Thread thread = thread();
+        assertThat(thread()).isSameAs(thread);
+
+        later.dispose();
+
+        Await.until("it has ended", () -> !thread.isAlive());
+    }
+
+    @Test
+    void noTaskIsLostWhileTheThreadEnds() {
+        AtomicInteger ran = new AtomicInteger();
+
+        IntStream.range(0, 500).forEach(i -> {
+            own.schedule(ran::incrementAndGet);
+            while (i % 2 == 0 && ran.get() <= i) {
+                Thread.yield();
+            }
+        });
+
+        Await.until("all have run", () -> ran.get() == 500);
+    }
+
+    private Thread thread() {
+        CompletableFuture<Thread> thread = new CompletableFuture<>();
+        own.schedule(() -> thread.complete(Thread.currentThread()));
+        return thread.join();
+    }
+}

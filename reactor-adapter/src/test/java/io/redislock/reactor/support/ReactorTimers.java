@@ -1,0 +1,20 @@
+package io.redislock.reactor.support;
+
+import io.redislock.reactor.internal.time.Time;
+import java.util.function.LongSupplier;
+import reactor.core.scheduler.Scheduler;
+import reactor.core.scheduler.Schedulers;
+
+/** A test's monotonic clock, with the timers that virtual time replaces. */
+public record ReactorTimers(LongSupplier nanos) implements Time {
+
+    @Override
+    public long nanoTime() {
+        return nanos.getAsLong();
+    }
+
+    @Override
+    public Scheduler timers() {
+        return Schedulers.parallel();
+    }
+}
