@@ -79,7 +79,7 @@ class ProcessQueueTest {
     @Test
     void lastAttemptAsksBehindAnyPredecessor() {
         queueBehind("waiting", Duration.ofHours(1));
-        join(0, WAITING.waitAtMost(Duration.ofSeconds(2)));
+        join(0, REDIS.locks(same -> same), WAITING.waitAtMost(Duration.ofSeconds(2)));
 
         assertServed(0);
     }
@@ -87,7 +87,7 @@ class ProcessQueueTest {
     @Test
     void refusedQueueFailsNoCall() {
         REDIS.redis().lpush(tail, "wrong type");
-        call(0, WAITING);
+        call(0, REDIS.locks(same -> same), WAITING);
         Await.until("it has tried to join", () -> REDIS.keys(key + "*").size() == 3);
 
         assertServed(0);
@@ -156,18 +156,21 @@ class ProcessQueueTest {
     }
 
     private Disposable join(int number) {
-        return join(number, WAITING);
+        return join(number, REDIS.locks(same -> same), WAITING);
     }
 
-    private Disposable join(int number, LockOptions options) {
+    /** Until a process knows its place, its retries need no turn. So this waits for that, and for such a retry. */
+    private Disposable join(int number, ReactiveRedisLocks process, LockOptions options) {
         String before = REDIS.redis().get(tail);
-        Disposable call = call(number, options);
+        Disposable call = call(number, process, options);
         Await.until("it has joined", () -> !Objects.equals(before, REDIS.redis().get(tail)));
+        LocksFixture.settle(process, "unused");
+        LocksFixture.awaitAnswer(process, "unused");
         return call;
     }
 
-    private Disposable call(int number, LockOptions options) {
-        return REDIS.locks(same -> same).withLock(key, options, lock -> Mono.just(order.add(number))).subscribe();
+    private Disposable call(int number, ReactiveRedisLocks process, LockOptions options) {
+        return process.withLock(key, options, lock -> Mono.just(order.add(number))).subscribe();
     }
 
     private void assertServed(Integer... expected) {
