@@ -2,27 +2,28 @@ package io.redislock.spring.boot;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.util.Queue;
-import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.ScheduledFuture;
-import java.util.concurrent.ScheduledThreadPoolExecutor;
-import java.util.concurrent.ThreadFactory;
-import java.util.concurrent.TimeUnit;
+import java.util.concurrent.FutureTask;
 
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.internal.time.Time;
+import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.testsupport.Await;
-import org.junit.jupiter.api.AfterEach;
-import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
+import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
@@ -35,36 +36,51 @@ class SilentDatabaseTest extends TransactionFixture {
     private static final String ABANDONED = "has not begun or rolled back within 77000 ms";
 
     private final Queue<Runnable> deadlines = new ConcurrentLinkedQueue<>();
-    private Schedulers.Snapshot schedulers;
 
-    /** Redis needs real time, so only the timers of exactly one expiry are left to the test. */
-    @BeforeEach
-    void captureDeadlines() {
-        schedulers = Schedulers.setFactoryWithSnapshot(new Schedulers.Factory() {
-            @Override
-            public Scheduler newParallel(int parallelism, ThreadFactory threads) {
-                return Schedulers.fromExecutorService(new ScheduledThreadPoolExecutor(1, threads) {
-                    @Override
-                    public <V> ScheduledFuture<V> schedule(Callable<V> task, long delay, TimeUnit unit) {
-                        ScheduledFuture<V> timer = super.schedule(task, delay, unit);
-                        if (unit.toNanos(delay) == EXPIRY.toNanos()) {
-                            deadlines.add((Runnable) timer);
-                        }
-                        return timer;
-                    }
-                });
+    /** Redis needs real time, so only the work's timers of exactly one expiry are left to the test. */
+    private final Time capturing = new Time() {
+        @Override
+        public long nanoTime() {
+            return System.nanoTime();
+        }
+
+        @Override
+        public Scheduler timers() {
+            return Schedulers.parallel();
+        }
+
+        @Override
+        public Disposable schedule(Runnable task, Duration in) {
+            if (!in.equals(EXPIRY)) {
+                return Time.super.schedule(task, in);
             }
-        });
-    }
-
-    @AfterEach
-    void restoreSchedulers() {
-        Schedulers.resetFrom(schedulers);
-    }
+            FutureTask<Void> deadline = new FutureTask<>(task, null);
+            deadlines.add(deadline);
+            return () -> deadline.cancel(false);
+        }
+    };
 
     @Override
     ApplicationContextRunner runner() {
-        return super.runner().withPropertyValues("redislock.expiry=" + EXPIRY);
+        return super.runner().withPropertyValues("redislock.expiry=" + EXPIRY)
+                .withInitializer(context -> context.getBeanFactory().addBeanPostProcessor(new BeanPostProcessor() {
+                    @Override
+                    public Object postProcessAfterInitialization(Object bean, String name) {
+                        return bean instanceof ReactiveRedisLocks locks ? capturingDeadlines(locks) : bean;
+                    }
+                }));
+    }
+
+    private Object capturingDeadlines(ReactiveRedisLocks locks) {
+        Class<?>[] types = {ReactiveRedisLocks.class};
+        return Proxy.newProxyInstance(getClass().getClassLoader(), types, (proxy, method, arguments) -> {
+            if (method.getName().startsWith("withLock")) {
+                return InvocationHandler.invokeDefault(proxy, method, arguments);
+            }
+            Object result = method.invoke(locks, arguments);
+            return !method.getName().equals("acquireOrFail") ? result : Mono.deferContextual(context ->
+                    ((Mono<?>) result).doOnNext(lock -> WorkScope.ofAcquisition(context).servedBy(capturing)));
+        });
     }
 
     @ParameterizedTest
