@@ -1,0 +1,114 @@
+package io.redislock.reactor.threads;
+
+import io.lettuce.core.api.sync.RedisCommands;
+import io.redislock.LockListener;
+import io.redislock.LockLoss;
+import io.redislock.LockLostException;
+import io.redislock.LockNotAcquiredException;
+import io.redislock.LockOptions;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.support.LocksFixture;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.MethodSource;
+import reactor.core.publisher.Mono;
+
+/** A handler that never returns delays no other, not even one of the same lock. */
+@Tag("slow")
+class SleepingHandlersTest {
+
+    /** More than there are event loops, or threads in a small pool. */
+    private static final List<String> KEYS = IntStream.range(0, 12).mapToObj(index -> "sleeper:" + index).toList();
+
+    enum Handler { CANCEL, LOST, ERROR, LISTENER }
+
+    /** A timer, an event loop and the caller of {@code revoke} each find one of these. */
+    enum Loss { EXPIRY, DELETION, REVOCATION }
+
+    @RegisterExtension
+    final Application application = new Application();
+
+    static Stream<Arguments> handlersAndLosses() {
+        return Stream.of(Handler.values())
+                .flatMap(handler -> Stream.of(Loss.values()).map(loss -> Arguments.of(handler, loss)));
+    }
+
+    @ParameterizedTest
+    @MethodSource("handlersAndLosses")
+    void allWorkIsCancelledAndEveryLossIsAnnounced(Handler sleeping, Loss loss) {
+        Gate gate = application.gate();
+        AtomicInteger working = new AtomicInteger();
+        AtomicInteger cancelled = new AtomicInteger();
+        AtomicInteger told = new AtomicInteger();
+        EmbeddedRedis server = application.server();
+        RedisCommands<String, String> rival = application.rival(server);
+        ReactiveRedisLocks locks = application.locks(application.builder(server.uri()).listener(new LockListener() {
+            @Override
+            public void lost(String name, String key, LockLoss reason, Duration held) {
+                blockIf(sleeping == Handler.LISTENER, gate);
+            }
+        }));
+        LockOptions options = loss == Loss.EXPIRY
+                ? locks.defaults().expiry(Duration.ofSeconds(3)).noRenewal() : locks.defaults();
+        KEYS.forEach(key -> locks.withLock(key, options, lock -> {
+            lock.lost().subscribe(reason -> blockIf(sleeping == Handler.LOST, gate));
+            lock.lost().subscribe(reason -> told.incrementAndGet());
+            return Mono.never().doOnRequest(any -> working.incrementAndGet()).doOnCancel(() -> {
+                cancelled.incrementAndGet();
+                blockIf(sleeping == Handler.CANCEL, gate);
+            });
+        }).doOnError(LockLostException.class, lost -> blockIf(sleeping == Handler.ERROR, gate)).toFuture());
+        Await.until("all work", () -> working.get() == KEYS.size());
+
+        if (loss == Loss.DELETION) {
+            rival.del(KEYS.toArray(String[]::new));
+        } else if (loss == Loss.REVOCATION) {
+            // Not on the test's thread, which a handler could then keep for ever.
+            KEYS.forEach(key -> new Thread(() -> locks.revoke(key).subscribe()).start());
+        }
+
+        Await.until("all work is cancelled", () -> cancelled.get() == KEYS.size());
+        Await.until("every loss is announced", () -> told.get() == KEYS.size());
+        gate.awaitBlocked(sleeping == Handler.LISTENER ? 1 : KEYS.size());
+        Bystanders.assertCallsAreServed(locks);
+    }
+
+    @Test
+    void errorHandlersAndListenersOfWaitsThatEndStopNoRenewal() {
+        Gate gate = application.gate();
+        ReactiveRedisLocks locks = application.locks(application.builder(Topology.SINGLE).listener(new LockListener() {
+            @Override
+            public void notAcquired(String name, String key, Duration waited, long attempts) {
+                blockIf(name.equals("listened to"), gate);
+            }
+        }));
+        Bystanders bystanders = new Bystanders(locks);
+        LockOptions brief = LocksFixture.PATIENT.waitAtMost(Duration.ofSeconds(1));
+
+        KEYS.forEach(any -> locks.acquireOrFail("job:0", brief)
+                .doOnError(LockNotAcquiredException.class, busy -> gate.block()).toFuture());
+        gate.awaitBlocked(KEYS.size());
+        locks.acquire("job:1", brief.name("listened to")).toFuture();
+        gate.awaitBlocked(KEYS.size() + 1);
+
+        locks.acquire("job:2", brief).block(Await.PATIENCE);
+        Bystanders.assertCallsAreServed(locks);
+        bystanders.assertLeasesAreKept();
+    }
+
+    private static void blockIf(boolean condition, Gate gate) {
+        if (condition) {
+            gate.block();
+        }
+    }
+}
