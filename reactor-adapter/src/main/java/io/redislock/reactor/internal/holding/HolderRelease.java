@@ -166,13 +166,19 @@ public final class HolderRelease {
 
     /** In one task, so that the listeners know the outcome before the caller does. */
     private void signal(Outcome known, Runnable reportEnd) {
-        environment.signal(held.owned().key(), () -> {
+        Runnable signal = () -> {
             if (known == Outcome.UNANSWERED) {
                 environment.listener().releaseFailed(held.options().name(), held.key());
             }
             reportEnd.run();
             Steps.run(() -> outcome.tryEmitValue(known));
-        });
+        };
+        if (foundLoss != null || held.lease().loss().isPresent() || held.isRevoked()) {
+            // Leases are often lost together. On the event loop, one slow error handler would hold up all the others.
+            environment.signalElsewhere(signal);
+        } else {
+            environment.signal(held.owned().key(), signal);
+        }
     }
 
     private void conclude(Outcome known) {

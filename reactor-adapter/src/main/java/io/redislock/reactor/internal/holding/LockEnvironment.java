@@ -65,7 +65,7 @@ public record LockEnvironment(LockStore store, OwnerTokens tokens, Time clock, @
     }
 
     /** It counts as a pending call while it waits for a thread, and closing waits for it. */
-    private void signalElsewhere(Runnable code) {
+    void signalElsewhere(Runnable code) {
         Admission.Slot slot = admission.admitResult();
         closing.begin();
         clock.threads().elsewhere(() -> {
