@@ -1,8 +1,10 @@
 package io.redislock.faults;
 
+import io.redislock.faults.Event.Kind;
 import io.redislock.faults.Spans.Span;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 
@@ -82,6 +84,10 @@ final class Call {
 
     long begun() {
         return events.get(0).nanos();
+    }
+
+    Optional<Event> first(Kind kind) {
+        return events.stream().filter(event -> event.kind() == kind).findFirst();
     }
 
     Role role() {

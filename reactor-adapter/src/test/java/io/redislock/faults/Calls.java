@@ -58,7 +58,7 @@ final class Calls {
 
     /** One call, or a crowd, after a pause. Never fails. */
     Mono<Void> one() {
-        return Mono.delay(Duration.ofMillis(random().nextInt(250)))
+        return OwnTimer.delay(Duration.ofMillis(random().nextInt(250)))
                 .then(Mono.defer(() -> random().nextInt(20) == 0 ? crowd() : call()));
     }
 
@@ -75,9 +75,10 @@ final class Calls {
             String key = KEYS + "contended";
             LockOptions options = topology.options().expiry(SHORTEST_EXPIRY).waitAtMost(Duration.ofSeconds(10));
             Recorder.Entry entry = recorder.begin(key, options.expiry());
-            Mono<Long> work = Mono.delay(Duration.ofMillis(20));
+            Mono<Long> work = OwnTimer.delay(Duration.ofMillis(20));
             // The delay keeps a loop from spinning while calls fail at once.
-            return outcome(entry, Form.WITH_LOCK.call(locks, key, options, entry, lock -> work)).and(Mono.delay(LOOK));
+            return outcome(entry, Form.WITH_LOCK.call(locks, key, options, entry, lock -> work))
+                    .and(OwnTimer.delay(LOOK));
         });
     }
 
@@ -115,7 +116,7 @@ final class Calls {
             return call;
         }
         Duration patience = Duration.ofMillis(random.nextInt(random.nextBoolean() ? 20 : 1_000));
-        return call.takeUntilOther(Mono.delay(patience).doOnNext(now -> beforeCancel.run()));
+        return call.takeUntilOther(OwnTimer.delay(patience).doOnNext(now -> beforeCancel.run()));
     }
 
     static Mono<Void> outcome(Recorder.Entry entry, Mono<?> call) {
@@ -143,7 +144,7 @@ final class Calls {
         if (failure instanceof LockNotAcquiredException) {
             entry.write(Kind.BUSY);
         } else if (failure instanceof LockUnavailableException) {
-            entry.write(Kind.UNAVAILABLE);
+            entry.write(Kind.UNAVAILABLE, 0, failure.getMessage());
         } else if (!(failure instanceof LockLostException)) {
             entry.write(Kind.FAILED, 0, failure.toString());
         } else {
@@ -178,7 +179,7 @@ final class Calls {
         long end = System.nanoTime() + time.toNanos();
         Mono<Boolean> extension = random().nextInt(20) > 0 ? Mono.empty()
                 : lock.extend(SHORTEST_EXPIRY).onErrorReturn(LockUnavailableException.class, false);
-        return extension.then(Mono.delay(time.compareTo(LOOK) < 0 ? time : LOOK)
+        return extension.then(OwnTimer.delay(time.compareTo(LOOK) < 0 ? time : LOOK)
                 .doOnNext(now -> entry.look(lock))
                 .repeat(() -> end - System.nanoTime() > 0).then());
     }

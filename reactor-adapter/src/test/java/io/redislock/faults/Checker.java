@@ -84,6 +84,8 @@ final class Checker {
         Starvation starvation = new Starvation(history, notCalm);
         violations.addAll(starvation.violations);
         mostTurns = starvation.mostTurns;
+        violations.addAll(LateWork.in(history));
+        violations.addAll(new Victims(history, recovery).violations());
     }
 
     /** The one with the fewest events. */

@@ -192,7 +192,7 @@ class CheckerTest {
 
     @Test
     void callHasExactlyOneOutcome() {
-        a("0 begun 1 k 2000 -", "1 busy 1 k 0 -", "2 unavailable 1 k 0 -",
+        a("0 begun 1 k 2000 -", "1 busy 1 k 0 -", "2 busy 1 k 0 -",
                 "3 begun 2 k 2000 -",
                 "4 begun 3 k 2000 -", "5 cancelled 3 k 0 -",
                 "6 begun 4 k 2000 -", "7 cancelled 4 k 0 -", "7 busy 4 k 0 -",

@@ -12,7 +12,6 @@ import java.util.concurrent.CancellationException;
 import java.util.stream.IntStream;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
-import reactor.core.scheduler.Schedulers;
 
 /** The main class of a process in which many callers use locks, as an application does, until its input ends. */
 final class Client {
@@ -30,7 +29,13 @@ final class Client {
         /** Connect anew, with round trips of this many milliseconds. */
         MOVE_AWAY,
         /** Keep the connections, with round trips of this many milliseconds. */
-        ROUND_TRIP
+        ROUND_TRIP,
+        /** Block an event loop from this {@link Misbehavior.Place}, by its ordinal. */
+        BLOCK_LOOP,
+        /** Let this many calls with slow subscribers end at once. */
+        SLOW_SUBSCRIBERS,
+        /** From now on, keep the shared schedulers and sleep in handlers. The number is the seed. */
+        MISBEHAVE
     }
 
     private static volatile boolean stopping;
@@ -51,20 +56,24 @@ final class Client {
                         key -> script(redis, key), recorder)) {
             Calls calls = new Calls(redis.locks(), topology, recorder, new Ledger(Path.of(args[3])));
             Kinds kinds = new Kinds(redis.locks(), topology, recorder, new Bank(Path.of(args[3] + ".bank")));
+            Jobs jobs = new Jobs(redis.locks(), topology, recorder);
+            Misbehavior misbehavior = new Misbehavior(redis.locks(), topology, recorder);
             pulse(timers(), () -> recorder.write(Kind.ALIVE, System.nanoTime()));
             pulse(redis.control.answer().then(timers()), () -> recorder.write(Kind.ANSWERED, System.nanoTime()));
             IntStream.range(0, topology.isCluster() ? Calls.HOT_KEYS : 1)
                     .forEach(index -> probes.watch(Calls.KEYS + index));
             calls.arrival().block(); // loads the classes while the start still counts as a fault
             System.out.println("ready");
-            Flux<Void> openLoop = !Boolean.parseBoolean(args[4]) ? Flux.empty() : Flux.interval(ARRIVAL)
-                    .takeWhile(tick -> !stopping).flatMap(tick -> calls.arrival(), Integer.MAX_VALUE);
+            Flux<Void> openLoop = !Boolean.parseBoolean(args[4]) ? Flux.empty()
+                    : Flux.interval(ARRIVAL, OwnTimer.THREADS)
+                            .takeWhile(tick -> !stopping).flatMap(tick -> calls.arrival(), Integer.MAX_VALUE);
             var callers = Flux.range(0, CALLERS)
                     .flatMap(caller -> calls.one().repeat(() -> !stopping), CALLERS)
                     .mergeWith(calls.contended().repeat(() -> !stopping))
-                    .mergeWith(kinds.callers().flatMap(caller -> caller.repeat(() -> !stopping)))
+                    .mergeWith(kinds.callers().concatWith(jobs.callers())
+                            .flatMap(caller -> caller.repeat(() -> !stopping)))
                     .mergeWith(openLoop.delaySubscription(warmUp(calls))).then().toFuture();
-            obey(calls, redis.distance);
+            obey(calls, redis.distance, misbehavior);
             stopping = true;
             Await.within(Await.PATIENCE, callers::isDone); // if not, the calls without an outcome tell
         }
@@ -76,7 +85,7 @@ final class Client {
     }
 
     /** Until the input ends. Confirms each order when it has been carried out. */
-    private static void obey(Calls calls, Distance distance) {
+    private static void obey(Calls calls, Distance distance, Misbehavior misbehavior) {
         Scanner orders = new Scanner(System.in, StandardCharsets.UTF_8);
         while (orders.hasNext()) {
             Order order = Order.valueOf(orders.next());
@@ -93,6 +102,9 @@ final class Client {
                     distance.disconnect();
                 }
                 case ROUND_TRIP -> distance.roundTrip(number);
+                case BLOCK_LOOP -> misbehavior.blockAnEventLoop(Misbehavior.Place.values()[number]);
+                case SLOW_SUBSCRIBERS -> misbehavior.endCallsWithSlowSubscribers(number);
+                case MISBEHAVE -> misbehavior.begin(number, () -> stopping);
             }
             System.out.println("done");
         }
@@ -103,15 +115,15 @@ final class Client {
         return surging ? Mono.error(new CancellationException("surge")) : redis.control.script(key);
     }
 
-    /** Completes when all threads have run that signal timeouts and losses: on a busy machine each may come late. */
+    /** Completes when all threads of the callers' timer have run: on a busy machine each may come late. */
     private static Mono<Void> timers() {
-        return Flux.range(0, Schedulers.DEFAULT_POOL_SIZE).flatMap(thread -> Mono.delay(Duration.ZERO)).then();
+        return Flux.range(0, OwnTimer.SIZE).flatMap(thread -> OwnTimer.delay(Duration.ZERO)).then();
     }
 
     private static void pulse(Mono<Void> sign, Runnable record) {
         record.run(); // so that a late first sign is a gap too
-        Mono.defer(() -> sign).timeout(Duration.ofSeconds(1)).doOnSuccess(done -> record.run())
+        Mono.defer(() -> sign).timeout(Duration.ofSeconds(1), OwnTimer.THREADS).doOnSuccess(done -> record.run())
                 .onErrorComplete() // the missing line says so
-                .then(Mono.delay(PULSE)).repeat().subscribe();
+                .then(OwnTimer.delay(PULSE)).repeat().subscribe();
     }
 }

@@ -21,7 +21,7 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
- * Plain Lettuce, with the same network and threads as the locks: shows what Redis can do at the moment. It has clients
+ * Plain Lettuce, with the same network as the locks: shows what Redis can do at the moment. It has clients
  * of its own, so the locks gain nothing from what it learns of the topology. Where the locks wait for replicas, so
  * does the control: a missing replica excuses a lack of grants only for as long as it is really missing.
  */

@@ -22,6 +22,11 @@ final class Coverage {
                 .forEach(role -> count(role + " grants", history.calls(role).stream().filter(Call::wasHeld)));
         count("transfers", history.events.stream().filter(event -> event.kind() == Kind.TRANSFERRED));
         count("nested calls", history.events.stream().filter(event -> event.kind() == Kind.JOINED));
+        count("jobs that were cancelled by a loss", history.callsByKey.values().stream().flatMap(List::stream)
+                .filter(call -> call.first(Kind.WORKED).isPresent() && call.first(Kind.LOST).isPresent()));
+        count("occupied schedulers", history.events.stream().filter(event -> event.kind() == Kind.OCCUPIED));
+        count("sleeping handlers", history.events.stream().filter(event -> event.kind() == Kind.SLEPT));
+        count("blocked event loops", history.blockedLoops.stream());
     }
 
     private void count(String what, Stream<?> occurrences) {

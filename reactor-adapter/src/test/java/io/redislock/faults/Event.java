@@ -44,8 +44,10 @@ record Event(String process, long nanos, Kind kind, long call, String key, long 
         TRANSFERRED,
         /** A nested call has joined the holder's lease. */
         JOINED,
+        /** A job has written, without asking whether it still has the lock. */
+        WORKED,
 
-        /** The process runs, with all threads that signal losses. Comes ten times a second. */
+        /** The process runs. Comes ten times a second. */
         ALIVE,
         /** Its Redis has answered. Comes ten times a second. */
         ANSWERED,
@@ -53,6 +55,12 @@ record Event(String process, long nanos, Kind kind, long call, String key, long 
         CONTROL,
         /** A free lock in the slot of the key was acquired. The note is the error, if it was not. */
         PROBE,
+        /** The application begins to block an event loop. */
+        BLOCKED,
+        /** The application has taken all threads of Reactor's shared schedulers. */
+        OCCUPIED,
+        /** A handler begins to sleep, on another thread than an event loop. */
+        SLEPT,
         /** The process has ended in order: all its calls should have an outcome. */
         ENDED,
 

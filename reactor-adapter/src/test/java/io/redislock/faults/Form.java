@@ -36,7 +36,8 @@ enum Form {
                 entry.entered(lock);
                 try {
                     // Like a socket read, join() ignores the interrupt of a cancel.
-                    return work.apply(lock).takeUntilOther(lock.lost().then(Mono.delay(REACTION))).toFuture().join();
+                    return work.apply(lock).takeUntilOther(lock.lost().then(OwnTimer.delay(REACTION)))
+                            .toFuture().join();
                 } finally {
                     entry.exited(lock);
                 }

@@ -35,6 +35,8 @@ final class History {
     final Map<String, List<Event>> seenKeys = new HashMap<>();
     /** The results of the probes and of the control, for each process and key. */
     final Map<String, List<Event>> probes = new TreeMap<>();
+    /** The moments at which a process began to block an event loop. */
+    final List<Event> blockedLoops = new ArrayList<>();
     private final Map<String, Long> ends = new HashMap<>();
     private final Set<String> endedInOrder = new HashSet<>();
     private final Map<String, Spans> still = new HashMap<>();
@@ -56,6 +58,8 @@ final class History {
                 case SEEN -> seenKeys.computeIfAbsent(event.key(), first -> new ArrayList<>()).add(event);
                 case PROBE, CONTROL ->
                         probes.computeIfAbsent(event.process() + event.key(), first -> new ArrayList<>()).add(event);
+                case BLOCKED -> blockedLoops.add(event);
+                case OCCUPIED, SLEPT -> { } // they excuse nothing
                 case ENDED -> endedInOrder.add(event.process());
                 default -> calls.computeIfAbsent(event.process() + event.call(), absent -> {
                     Call call = new Call(event.process(), event.key());

@@ -88,7 +88,7 @@ final class Kinds {
     }
 
     private static Mono<Void> afterAPause(Supplier<Mono<Void>> call) {
-        return Mono.defer(() -> Mono.delay(upToMillis(400))).then(Mono.defer(call));
+        return Mono.defer(() -> OwnTimer.delay(upToMillis(400))).then(Mono.defer(call));
     }
 
     private static Duration upToMillis(int bound) {

@@ -40,10 +40,11 @@ final class Probes implements AutoCloseable {
     /** Watches the slot of this key. No probe waits for another, except for the first, which loads the classes. */
     void watch(String key) {
         Mono<Void> probe = recorded(Kind.PROBE, key, acquisition);
-        Mono<Void> control = recorded(Kind.CONTROL, key, script.andThen(reply -> reply.timeout(CONTROL_TIMEOUT)));
+        Mono<Void> control = recorded(Kind.CONTROL, key,
+                script.andThen(reply -> reply.timeout(CONTROL_TIMEOUT, OwnTimer.THREADS)));
         running.add(probe.thenMany(Flux.merge(
-                Mono.delay(PROBE_PERIOD).repeat().flatMap(tick -> probe),
-                control.and(Mono.delay(CONTROL_PERIOD)).repeat())).subscribe());
+                OwnTimer.delay(PROBE_PERIOD).repeat().flatMap(tick -> probe),
+                control.and(OwnTimer.delay(CONTROL_PERIOD)).repeat())).subscribe());
     }
 
     private Mono<Void> recorded(Kind kind, String key, Function<String, Mono<?>> action) {

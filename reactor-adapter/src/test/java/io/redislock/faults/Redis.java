@@ -22,21 +22,27 @@ final class Redis implements AutoCloseable {
     final Control control;
 
     private final List<AbstractRedisClient> clients = new ArrayList<>();
-    /** Connects again at once, and not later and later. */
-    private final ClientResources resources = ClientResources.builder()
-            .nettyCustomizer(distance).reconnectDelay(Delay.constant(Duration.ofMillis(50))).build();
+    private final ClientResources resources = resources();
+    /** Its event loops are never blocked, so the control's silence always means that Redis is silent. */
+    private final ClientResources ofControl = resources();
     private final ReactiveRedisLocks locks;
 
     /** Connects, and blocks for it. Several addresses are nodes of a Cluster, or independent servers. */
     Redis(Topology topology, List<String> addresses) {
         List<RedisURI> uris = addresses.stream().map(RedisURI::create).toList();
-        control = new Control(topology, uris, resources);
+        control = new Control(topology, uris, ofControl);
         ReactiveRedisLocks.Builder builder = switch (topology) {
             case SINGLE, SENTINEL, SENTINEL_REPLICAS -> ReactiveRedisLocks.builder(client(uris.get(0)));
             case CLUSTER, CLUSTER_REPLICAS -> ReactiveRedisLocks.builder(cluster(uris));
             case REDLOCK -> ReactiveRedisLocks.builder(uris.stream().map(this::client).toList());
         };
         locks = builder.maxPending(MAX_PENDING).build();
+    }
+
+    /** Connects again at once, and not later and later. */
+    private ClientResources resources() {
+        return ClientResources.builder()
+                .nettyCustomizer(distance).reconnectDelay(Delay.constant(Duration.ofMillis(50))).build();
     }
 
     private RedisClient client(RedisURI uri) {
@@ -61,5 +67,6 @@ final class Redis implements AutoCloseable {
         clients.forEach(AbstractRedisClient::shutdown);
         control.close();
         resources.shutdown();
+        ofControl.shutdown();
     }
 }

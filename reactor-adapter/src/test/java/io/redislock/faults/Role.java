@@ -8,7 +8,9 @@ enum Role {
     /** One of the two keys of a transfer. */
     ACCOUNT,
     /** One term of a leader. */
-    LEADER;
+    LEADER,
+    /** Work whose lease is renewed for as long as it runs, so that only a fault may end it. */
+    JOB;
 
     static final int PERMITS = 2;
 

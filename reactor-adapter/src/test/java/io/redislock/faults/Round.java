@@ -23,6 +23,8 @@ import java.util.stream.IntStream;
 final class Round implements AutoCloseable {
 
     private static final int CLIENTS = 3;
+    /** The client that keeps the shared schedulers and sleeps in handlers, during all faults and between them. */
+    private static final int MISBEHAVING = 1;
     private static final int LONGEST_BURST = 4;
     private static final int SURGE = 2 * Redis.MAX_PENDING;
     /** A command that comes late can leave a key for one expiry, and a dead process can block a queue for 3 s. */
@@ -68,6 +70,7 @@ final class Round implements AutoCloseable {
             startMissing();
             Servers.pause(CALM);
         }
+        begin(blockedLoops()).join(); // once without another fault, which would excuse the victims
         clients.values().forEach(ClientProcess::stop);
         clients.values().forEach(ClientProcess::awaitEnd);
         Servers.pause(RECOVERY.plusSeconds(1)); // by then no key may be left
@@ -89,6 +92,9 @@ final class Round implements AutoCloseable {
                     clients.put(client, start(client == 0, uris));
                 }
                 clients.get(client).order(Client.Order.ROUND_TRIP, usualRoundTrip(client));
+                if (client == MISBEHAVING) {
+                    clients.get(client).order(Client.Order.MISBEHAVE, random.nextInt(1_000_000));
+                }
             }));
         }).toArray(CompletableFuture<?>[]::new)).join();
     }
@@ -141,7 +147,16 @@ final class Round implements AutoCloseable {
                 new Scenario("calls surge", false,
                         random -> clients.get(random.nextInt(CLIENTS)).order(Client.Order.SURGE, SURGE)),
                 new Scenario("long round trips", false, this::longRoundTrips),
+                blockedLoops(),
                 new Scenario("client dies", false, random -> clients.get(random.nextInt(CLIENTS)).kill()));
+    }
+
+    private Scenario blockedLoops() {
+        return new Scenario(Victims.BLOCKED_LOOP, false, random -> {
+            ClientProcess client = clients.get(random.nextInt(CLIENTS));
+            client.order(Client.Order.BLOCK_LOOP, random.nextInt(Misbehavior.Place.values().length));
+            client.order(Client.Order.SLOW_SUBSCRIBERS, Redis.MAX_PENDING / 4);
+        });
     }
 
     /** Lasts for enough round trips to connect, and then to show one of the {@link Outages}. */

@@ -41,7 +41,7 @@ final class Transfer {
             each(held, Recorder.Entry::granted);
             // All the time, because a paused process can keep the bank locked across several renewals.
             Mono<Void> looks =
-                    Mono.delay(Calls.LOOK).doOnNext(tick -> each(held, Recorder.Entry::look)).repeat().then();
+                    OwnTimer.delay(Calls.LOOK).doOnNext(tick -> each(held, Recorder.Entry::look)).repeat().then();
             return Form.endingWith(work(held, time).or(looks), () -> each(held, Recorder.Entry::released));
         }));
         return Calls.sometimesCancelled(call, () -> entries.values().forEach(entry -> entry.write(Kind.CANCELLED)))
@@ -56,7 +56,7 @@ final class Transfer {
         return nested()
                 .onErrorComplete(failure -> failure instanceof RedisLockException && !stillHeld.getAsBoolean())
                 .then(Calls.blocking(bank::read))
-                .delayElement(time)
+                .delayElement(time, OwnTimer.THREADS)
                 .map(balances -> Map.of(from, balances[from] - amount, to, balances[to] + amount))
                 .flatMap(changed -> Calls.blocking(() -> {
                     bank.write(changed, stillHeld).ifPresent(drift -> record(Kind.TRANSFERRED, drift));

@@ -1,0 +1,79 @@
+package io.redislock.faults;
+
+import io.redislock.faults.Checker.Violation;
+import io.redislock.faults.Event.Kind;
+import io.redislock.faults.History.Fault;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+
+/**
+ * Finds calls that failed, and renewed leases that were lost, while Redis answered and their process ran. Of all that
+ * an application does to its threads, only a command that was written on a blocked event loop is an excuse.
+ */
+final class Victims {
+
+    /** The name of the fault that may delay calls, but not fail them. */
+    static final String BLOCKED_LOOP = "event loop blocked";
+
+    /** How long the reply to a call's last command, such as its release, may be under way. */
+    private static final long REPLY = Duration.ofMillis(200).toNanos();
+
+    private final History history;
+    private final Spans failing = new Spans();
+
+    Victims(History history, Duration recovery) {
+        this.history = history;
+        failing.add(history.unanswered());
+        for (Fault fault : history.faults) {
+            if (!fault.name().equals(BLOCKED_LOOP)) {
+                failing.add(fault.from(), fault.to() == Call.NEVER ? fault.to() : fault.to() + recovery.toNanos());
+            }
+        }
+    }
+
+    List<Violation> violations() {
+        List<Violation> violations = new ArrayList<>();
+        history.callsByKey.forEach((key, calls) -> calls.forEach(call -> {
+            call.first(Kind.UNAVAILABLE)
+                    .filter(failure -> allWorked(call, failure) && !waitedForABlockedReply(call, failure, calls))
+                    .ifPresent(failure -> violations.add(Violation.of(
+                            "A call for " + key + " failed, although Redis answered", call)));
+            call.first(Kind.LOST)
+                    .filter(loss -> call.role() == Role.JOB && allWorked(call, loss) && !wasGrantedLate(call))
+                    .ifPresent(loss -> violations.add(Violation.of(
+                            "The renewed lease of " + key + " was lost, although Redis answered", call)));
+        }));
+        return violations;
+    }
+
+    private boolean allWorked(Call call, Event end) {
+        long time = end.nanos() - call.begun();
+        return failing.outside(call.begun(), end.nanos()) == time
+                && history.still(call.process).outside(call.begun(), end.nanos()) == time;
+    }
+
+    /** The calls of a process for one key share their commands, so that of any may be the one that was written. */
+    private boolean waitedForABlockedReply(Call failed, Event failure, List<Call> forItsKey) {
+        return blockedLoops(failed).stream()
+                .filter(blocked -> blocked < failure.nanos() && failed.begun() < endOfBlocking(blocked))
+                .anyMatch(blocked -> forItsKey.stream().anyMatch(call -> call.process.equals(failed.process)
+                        && call.begun() < blocked && call.lastCommand() > blocked - REPLY));
+    }
+
+    /** The reply may have lain on the blocked loop while its lease ran out. */
+    private boolean wasGrantedLate(Call call) {
+        return blockedLoops(call).stream().anyMatch(blocked -> call.begun() < blocked && blocked < call.granted());
+    }
+
+    private List<Long> blockedLoops(Call call) {
+        return history.blockedLoops.stream().filter(event -> event.process().equals(call.process))
+                .map(Event::nanos).toList();
+    }
+
+    private long endOfBlocking(long blocked) {
+        return history.faults.stream().filter(fault -> fault.name().equals(BLOCKED_LOOP))
+                .filter(fault -> fault.from() <= blocked && blocked <= fault.to())
+                .mapToLong(Fault::to).findFirst().orElse(blocked);
+    }
+}
