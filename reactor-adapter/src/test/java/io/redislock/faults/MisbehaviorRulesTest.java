@@ -50,6 +50,15 @@ class MisbehaviorRulesTest {
     }
 
     @Test
+    void shortExpiryIsAnExcuseOnlyWhileALoopIsBlocked() {
+        blockedLoop();
+        add("a", "1100 begun 1 during 1000 -", "2100 unavailable 1 during 0 -",
+                "4100 begun 2 after 1000 -", "5100 unavailable 2 after 0 -");
+
+        assertThat(violations()).containsExactly("A call for after failed, although Redis answered");
+    }
+
+    @Test
     void renewedLeaseMayBeLostOnlyToAFaultOfRedisOrItsProcess() {
         blockedLoop();
         add("a", "0 begun 1 k 2000 JOB", "10 granted 1 k 2000 -", "2000 lost 1 k 0 EXPIRED");

@@ -9,7 +9,8 @@ import java.util.List;
 
 /**
  * Finds calls that failed, and renewed leases that were lost, while Redis answered and their process ran. Of all that
- * an application does to its threads, only a command that was written on a blocked event loop is an excuse.
+ * an application does to its threads, only a blocked event loop can be an excuse: for a command that was written on
+ * it, or for an expiry that is too short to leave it.
  */
 final class Victims {
 
@@ -18,6 +19,9 @@ final class Victims {
 
     /** How long the reply to a call's last command, such as its release, may be under way. */
     private static final long REPLY = Duration.ofMillis(200).toNanos();
+
+    /** What the manual asks for, so that a command has time to move to another loop. An expiry caps the timeout. */
+    private static final long SHORTEST_EXPIRY = Duration.ofSeconds(2).toNanos();
 
     private final History history;
     private final Spans failing = new Spans();
@@ -36,7 +40,7 @@ final class Victims {
         List<Violation> violations = new ArrayList<>();
         history.callsByKey.forEach((key, calls) -> calls.forEach(call -> {
             call.first(Kind.UNAVAILABLE)
-                    .filter(failure -> allWorked(call, failure) && !waitedForABlockedReply(call, failure, calls))
+                    .filter(failure -> allWorked(call, failure) && !wasStuckOnALoop(call, failure, calls))
                     .ifPresent(failure -> violations.add(Violation.of(
                             "A call for " + key + " failed, although Redis answered", call)));
             call.first(Kind.LOST)
@@ -53,12 +57,13 @@ final class Victims {
                 && history.still(call.process).outside(call.begun(), end.nanos()) == time;
     }
 
-    /** The calls of a process for one key share their commands, so that of any may be the one that was written. */
-    private boolean waitedForABlockedReply(Call failed, Event failure, List<Call> forItsKey) {
+    /** The calls of a process for one key share their commands, so the command of any of them may be the stuck one. */
+    private boolean wasStuckOnALoop(Call failed, Event failure, List<Call> forItsKey) {
         return blockedLoops(failed).stream()
                 .filter(blocked -> blocked < failure.nanos() && failed.begun() < endOfBlocking(blocked))
                 .anyMatch(blocked -> forItsKey.stream().anyMatch(call -> call.process.equals(failed.process)
-                        && call.begun() < blocked && call.lastCommand() > blocked - REPLY));
+                        && call.begun() < failure.nanos() && call.lastCommand() > blocked - REPLY
+                        && (call.begun() < blocked || call.expiry() < SHORTEST_EXPIRY)));
     }
 
     /** The reply may have lain on the blocked loop while its lease ran out. */
