@@ -403,7 +403,12 @@ public interface ReactiveRedisLocks {
     /**
      * Runs blocking work while holding the lock, and releases only after the work has returned. The work runs on the
      * {@link Builder#scheduler configured scheduler}, or on {@code Schedulers.boundedElastic()} if there is none or its
-     * threads must not block. Calls that the work makes use further threads, so they cannot queue behind it.
+     * threads must not block. If {@code boundedElastic()} rejects the work or has not started it after 50 ms, a spare
+     * thread runs it instead. Calls that the work makes also use spare threads, so they cannot queue behind it.
+     *
+     * <p>A process has up to 256 spare threads for top-level work. Each level of nesting has as many, or one for each
+     * running top-level call if that is more. Beyond that, work waits in order with its lock held, and a long wait is
+     * logged. Spare threads are virtual only if the scheduler that they stand in for uses virtual threads.
      *
      * <p>Emits what the work returns, after the release. Empty for {@code null}. Fails as
      * {@link #withLock(String, LockOptions, Function)} does. A lost lock interrupts the work and fails the call at
@@ -665,6 +670,9 @@ public interface ReactiveRedisLocks {
         /**
          * Where signals arrive, instead of Lettuce's event loop; all but those of {@link RedisLock#lost()}. No lock is
          * lost on the way to the scheduler: if the call is cancelled meanwhile, the lock is released.
+         *
+         * <p>If its threads may block, it also runs every top-level function of {@code withLockCallable}, and no spare
+         * thread steps in. Work that waits for it keeps its lock, and a long wait is logged as a warning.
          *
          * @param scheduler stays the caller's
          * @return this builder

@@ -25,7 +25,7 @@ class BlockingUseTest {
         // end
 
         assertThat(rows.block(Await.PATIENCE)).isEqualTo(1);
-        assertThat(thread).startsWith("boundedElastic");
+        assertThat(thread).matches("(boundedElastic|redislock-spare)-.*"); // the latter on a busy machine
         locks.close().block(Await.PATIENCE);
         client.shutdown();
         redis.close();

@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.work;
 
 import java.util.concurrent.Callable;
+import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import reactor.core.scheduler.Scheduler;
 import reactor.util.context.ContextView;
@@ -16,21 +17,24 @@ public final class BlockedThread {
     private final Thread thread = Thread.currentThread();
     private final WorkScope scope;
     private final Scheduler scheduler;
+    private final int level;
     private volatile @Nullable BlockedThread caller;
     private volatile boolean returned;
 
-    private BlockedThread(WorkScope scope, Scheduler scheduler, @Nullable BlockedThread caller) {
+    private BlockedThread(WorkScope scope, Scheduler scheduler, int level, @Nullable BlockedThread caller) {
         this.scope = scope;
         this.scheduler = scheduler;
+        this.level = level;
         this.caller = caller;
     }
 
-    /** Calls a function on this thread, which belongs to the scheduler. */
-    static <T> @Nullable T call(WorkScope scope, Scheduler scheduler, ContextView context,
+    /** Calls a function on this thread, which belongs to the scheduler or stands in for it on that level. */
+    static <T> @Nullable T call(WorkScope scope, Scheduler scheduler, int level, ContextView context,
             Callable<? extends @Nullable T> function) throws Exception {
-        BlockedThread blocked = new BlockedThread(scope, scheduler, awaiting(context));
-        int outermost = blocked.caller == null ? 1 : 0;
-        NestedPools.addCallers(outermost);
+        BlockedThread blocked = new BlockedThread(scope, scheduler, level, awaiting(context));
+        ThreadKind kind = ThreadKind.of(blocked.thread);
+        int outermost = level == 0 ? 1 : 0;
+        kind.addOutermost(outermost);
         BlockedThread before = bind(blocked);
         try {
             return function.call();
@@ -38,7 +42,7 @@ public final class BlockedThread {
             bind(before);
             blocked.returned = true;
             blocked.caller = null; // functions that start each other would form an endless chain
-            NestedPools.addCallers(-outermost);
+            kind.addOutermost(-outermost);
         }
     }
 
@@ -64,22 +68,34 @@ public final class BlockedThread {
     }
 
     /** The wanted scheduler, unless a task there could queue behind a function that waits for this call. */
-    static Scheduler unblocked(Scheduler wanted, ContextView call) {
-        Scheduler candidate = wanted;
-        int level = 0;
-        while (isBlocked(candidate, call)) {
-            candidate = NestedPools.at(level++);
-        }
-        return candidate;
+    static Scheduler unblocked(Scheduler wanted, int level, ContextView call) {
+        BlockedThread blocking = find(call, blocked -> blocked.scheduler == wanted);
+        return blocking == null ? wanted : ThreadKind.of(blocking.thread).at(level);
     }
 
-    private static boolean isBlocked(Scheduler scheduler, ContextView call) {
+    /** Zero unless a function waits for this call; otherwise the first level above that no such function is on. */
+    static int levelOf(ContextView call) {
+        if (find(call, blocked -> true) == null) {
+            return 0;
+        }
+        int level = 1;
+        while (isTaken(level, call)) {
+            level++;
+        }
+        return level;
+    }
+
+    private static boolean isTaken(int level, ContextView call) {
+        return find(call, blocked -> blocked.level == level) != null;
+    }
+
+    private static @Nullable BlockedThread find(ContextView call, Predicate<BlockedThread> wanted) {
         for (BlockedThread blocked = awaiting(call); blocked != null; blocked = blocked.caller) {
-            if (blocked.scheduler == scheduler && !blocked.returned) {
-                return true;
+            if (!blocked.returned && wanted.test(blocked)) {
+                return blocked;
             }
         }
-        return false;
+        return null;
     }
 
     private static @Nullable BlockedThread awaiting(ContextView call) {

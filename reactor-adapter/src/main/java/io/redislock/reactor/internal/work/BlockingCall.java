@@ -6,6 +6,7 @@ import java.util.Objects;
 import java.util.concurrent.RejectedExecutionException;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
+import reactor.core.Disposables;
 import reactor.core.Exceptions;
 import reactor.core.publisher.MonoSink;
 import reactor.core.scheduler.Scheduler;
@@ -23,6 +24,8 @@ final class BlockingCall<T> {
     private final LockCallable<? extends T> function;
     private final MonoSink<T> sink;
     private final WorkScope scope;
+    private final int level;
+    private final Disposable.Composite queued = Disposables.composite();
     private @Nullable Thread thread;
     private volatile boolean cancelled;
 
@@ -31,33 +34,53 @@ final class BlockingCall<T> {
         this.function = function;
         this.sink = sink;
         this.scope = Objects.requireNonNull(WorkScope.current(sink.contextView()), "scope");
+        this.level = BlockedThread.levelOf(sink.contextView());
     }
 
     void start() {
-        sink.onCancel(this::interrupt);
-        runOn(scope.blockingScheduler());
+        sink.onCancel(this::cancel);
+        Scheduler configured = scope.blockingScheduler();
+        if (configured == null) {
+            runOnDefault();
+        } else {
+            runOn(configured);
+        }
     }
 
-    private void runOn(Scheduler wanted) {
-        Scheduler scheduler = BlockedThread.unblocked(wanted, sink.contextView());
+    private void runOn(Scheduler configured) {
+        HolderTask task = task(() -> {
+            if (Schedulers.isInNonBlockingThread()) {
+                runOnDefault();
+            } else {
+                run(configured);
+            }
+        });
         try {
-            scheduler.schedule(() -> run(scheduler));
+            queued.add(task.on(BlockedThread.unblocked(configured, level, sink.contextView())));
         } catch (RejectedExecutionException full) {
             sink.error(full);
         }
     }
 
+    private void runOnDefault() {
+        Scheduler elastic = Schedulers.boundedElastic();
+        Scheduler unblocked = BlockedThread.unblocked(elastic, level, sink.contextView());
+        HolderTask task = task(() -> run(elastic));
+        queued.add(unblocked == elastic ? task.onBoundedElasticOr(ThreadKind.ofBoundedElastic().at(level))
+                : task.on(unblocked));
+    }
+
+    private HolderTask task(Runnable step) {
+        return new HolderTask(scope.time(), lock.key(), step);
+    }
+
     private void run(Scheduler scheduler) {
-        if (Schedulers.isInNonBlockingThread()) {
-            runOn(Schedulers.boundedElastic());
-            return;
-        }
         Disposable hold = scope.hold(() -> cancelled || lock.loss().isPresent());
         T value = null;
         Throwable failure = null;
         try {
             if (attach() && lock.isAcquired()) {
-                value = BlockedThread.call(scope, scheduler, sink.contextView(), () -> function.call(lock));
+                value = BlockedThread.call(scope, scheduler, level, sink.contextView(), () -> function.call(lock));
             }
         } catch (Throwable thrown) {
             failure = thrown;
@@ -84,6 +107,11 @@ final class BlockingCall<T> {
             Thread.interrupted(); // it was meant for the function, not for the release or the next task
         }
         return !cancelled;
+    }
+
+    private void cancel() {
+        interrupt();
+        queued.dispose();
     }
 
     private synchronized void interrupt() {

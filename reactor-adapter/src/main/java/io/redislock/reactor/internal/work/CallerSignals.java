@@ -5,6 +5,7 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
+import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
 import reactor.core.scheduler.Scheduler;
@@ -40,10 +41,29 @@ public final class CallerSignals<T> implements CoreSubscriber<T>, Subscription {
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
                 CallerSignals<T> signals = new CallerSignals<>(actual);
-                call.apply(configured == null ? null : BlockedThread.unblocked(configured, signals.context))
-                        .subscribe(signals);
+                call.apply(configured == null ? null : signals.inPlaceOf(configured)).subscribe(signals);
             }
         };
+    }
+
+    private Scheduler inPlaceOf(Scheduler configured) {
+        Scheduler unblocked = BlockedThread.unblocked(configured, BlockedThread.levelOf(context), context);
+        WorkScope work = WorkScope.ofAcquisition(context);
+        return work == null ? unblocked : new ForGrant(unblocked, work);
+    }
+
+    /** A lock is already held while its grant waits for the scheduler. */
+    private record ForGrant(Scheduler scheduler, WorkScope work) implements Scheduler {
+
+        @Override
+        public Disposable schedule(Runnable task) {
+            return new HolderTask(work.time(), null, task).on(scheduler);
+        }
+
+        @Override
+        public Worker createWorker() {
+            return scheduler.createWorker();
+        }
     }
 
     @Override

@@ -316,8 +316,9 @@ public final class WorkScope {
         scheduler = configured;
     }
 
-    Scheduler blockingScheduler() {
+    /** {@code null} if none was configured, or one without threads. */
+    @Nullable Scheduler blockingScheduler() {
         Scheduler configured = scheduler;
-        return configured == null || configured == Schedulers.immediate() ? Schedulers.boundedElastic() : configured;
+        return configured == Schedulers.immediate() ? null : configured;
     }
 }

@@ -1,0 +1,62 @@
+package io.redislock.reactor.internal.work;
+
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.RedisLock;
+import java.time.Duration;
+import java.util.Map;
+import java.util.WeakHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.jspecify.annotations.Nullable;
+import reactor.core.scheduler.Scheduler;
+import reactor.util.Logger;
+import reactor.util.Loggers;
+
+/** What is known of the holders that wait for one scheduler: whether their queue moves, and when it was reported. */
+final class Backlog {
+
+    private static final Logger LOG = Loggers.getLogger(RedisLock.class);
+    private static final long WARNING_GAP_NANOS = Duration.ofSeconds(10).toNanos();
+    private static final Map<Scheduler, Backlog> ALL = new WeakHashMap<>();
+    /** An appender is the application's code, and may block: it must not run on the timer thread. */
+    private static final SpareThreads LOGGING = new SpareThreads(ThreadKind.PLATFORM::newThread, () -> 1);
+
+    private final AtomicInteger starts = new AtomicInteger();
+    private long nextWarningNanos = System.nanoTime();
+
+    private Backlog() {
+    }
+
+    static Backlog of(Scheduler scheduler) {
+        synchronized (ALL) {
+            return ALL.computeIfAbsent(scheduler, absent -> new Backlog());
+        }
+    }
+
+    void started() {
+        starts.incrementAndGet();
+    }
+
+    int starts() {
+        return starts.get();
+    }
+
+    /** @param key {@code null} if it is not known */
+    synchronized void warn(Scheduler scheduler, @Nullable String key, Duration waited) {
+        long now = System.nanoTime();
+        if (now - nextWarningNanos >= 0) {
+            nextWarningNanos = now + WARNING_GAP_NANOS;
+            LOGGING.add(() -> LOG.warn("A call on " + (key == null ? "a lock" : "the lock " + WireText.shown(key))
+                    + " has waited " + waited.toMillis() + " ms for a thread, and keeps what it has acquired. "
+                    + remedy(scheduler)));
+        }
+    }
+
+    private static String remedy(Scheduler scheduler) {
+        return scheduler instanceof SpareThreads
+                ? "All spare threads (" + ThreadKind.LIMIT + " or more) are busy. Limit the number of concurrent "
+                        + "withLockCallable calls, for example with the concurrency argument of flatMap"
+                : "The configured scheduler " + scheduler + " is busy, and its tasks may be waiting for this very "
+                        + "lock. Give it more threads, or configure none (Builder.scheduler, redislock.blocking-work) "
+                        + "and use withLockCallable, which then falls back to spare threads";
+    }
+}

@@ -1,0 +1,147 @@
+package io.redislock.reactor.internal.work;
+
+import io.redislock.reactor.internal.time.Deadline;
+import io.redislock.reactor.internal.time.Deadlines;
+import io.redislock.reactor.internal.time.Time;
+import java.time.Duration;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+import reactor.core.scheduler.Scheduler;
+import reactor.core.scheduler.Schedulers;
+
+/**
+ * A task that holds a lock while it waits for a thread, perhaps behind tasks that wait for that lock. It may stand in
+ * two queues; one compare-and-set decides where it runs. Disposing withdraws it unless it has started.
+ */
+final class HolderTask implements Disposable {
+
+    /** Far longer than a free thread needs to start a task, and short beside the wait for a lock. */
+    private static final Duration PROMPTLY = Duration.ofMillis(50);
+    /** Waits are counted in checks, not by the clock, so that a pause of the whole JVM counts as one at most. */
+    private static final Duration CHECK = Duration.ofMillis(500);
+    private static final int CHECKS_IF_STUCK = 2;
+    private static final int CHECKS_IF_MOVING = 10;
+    /** Shared, so that the many tasks that start in time do not each wake the timer thread. */
+    private static final Deadlines IN_REAL_TIME = new Deadlines(Time.SYSTEM);
+
+    private final Deadlines deadlines;
+    private final @Nullable String key;
+    private final Runnable task;
+    private final AtomicBoolean settled = new AtomicBoolean();
+    private final Disposable.Swap timer = Disposables.swap();
+    private final Disposable.Swap onScheduler = Disposables.swap();
+    private final Disposable.Swap onSpare = Disposables.swap();
+    private volatile @Nullable Backlog backlog;
+
+    /** @param key {@code null} if it is not known */
+    HolderTask(Time time, @Nullable String key, Runnable task) {
+        this.deadlines = time == Time.SYSTEM ? IN_REAL_TIME : new Deadlines(time);
+        this.key = key;
+        this.task = task;
+    }
+
+    /**
+     * Runs on this scheduler and nowhere else, with a warning if that takes long.
+     *
+     * @throws RejectedExecutionException if the scheduler does
+     */
+    HolderTask on(Scheduler scheduler) {
+        onScheduler.replace(scheduler.schedule(this::runOnScheduler));
+        watch(scheduler);
+        return this;
+    }
+
+    /** Runs on {@code boundedElastic()}, or on a spare thread if that refuses or does not start it promptly. */
+    HolderTask onBoundedElasticOr(SpareThreads spare) {
+        Runnable inContext = SpareThreads.inContext(this::runOnSpare); // the timer thread has no context to give
+        Runnable fallBack = () -> {
+            onSpare.replace(spare.add(inContext));
+            watch(spare);
+        };
+        try {
+            onScheduler.replace(Schedulers.boundedElastic().schedule(this::runOnScheduler));
+        } catch (RejectedExecutionException fullOrDisposed) {
+            fallBack.run();
+            return this;
+        }
+        after(PROMPTLY, fallBack);
+        return this;
+    }
+
+    /** Must not dispose its own place: {@code boundedElastic} would take this thread for idle. */
+    private void runOnScheduler() {
+        if (settle(onSpare)) {
+            run();
+        }
+    }
+
+    private void runOnSpare() {
+        if (settle(onScheduler)) {
+            run();
+        }
+    }
+
+    private void run() {
+        Backlog waitedIn = backlog;
+        if (waitedIn != null) {
+            waitedIn.started();
+        }
+        task.run();
+    }
+
+    @Override
+    public void dispose() {
+        if (settle(onScheduler)) {
+            onSpare.dispose();
+        }
+    }
+
+    private boolean settle(Disposable unused) {
+        if (!settled.compareAndSet(false, true)) {
+            return false;
+        }
+        timer.dispose();
+        unused.dispose();
+        return true;
+    }
+
+    private void watch(Scheduler scheduler) {
+        if (!settled.get()) {
+            Backlog waitingIn = Backlog.of(scheduler);
+            backlog = waitingIn;
+            checkLater(scheduler, waitingIn, 1, 1);
+        }
+    }
+
+    /** A burst whose queue keeps moving is healthy, and gets more time than a queue that stands still. */
+    private void checkLater(Scheduler scheduler, Backlog waitingIn, int check, int sinceMoved) {
+        int starts = waitingIn.starts();
+        after(CHECK, () -> {
+            int stuck = waitingIn.starts() == starts ? sinceMoved : 0;
+            if (stuck == CHECKS_IF_STUCK || check == CHECKS_IF_MOVING) {
+                waitingIn.warn(scheduler, key, CHECK.multipliedBy(check));
+            } else {
+                checkLater(scheduler, waitingIn, check + 1, stuck + 1);
+            }
+        });
+    }
+
+    private void after(Duration delay, Runnable step) {
+        if (settled.get()) {
+            return;
+        }
+        Deadline deadline = new Deadline() {
+            @Override
+            protected void due() {
+                if (!settled.get()) {
+                    step.run();
+                }
+            }
+        };
+        deadlines.set(deadline, delay);
+        timer.replace(deadline::unset);
+    }
+}
