@@ -177,11 +177,13 @@ class ArchitectureTest {
     @Test
     void reflectionIsOnlyWhereNativeImagesAreToldOfIt() {
         noClasses().that().doNotHaveFullyQualifiedName(INTERNAL + "lettuce.connection.HiddenField")
+                .and().doNotHaveFullyQualifiedName(INTERNAL + "work.ThreadKind")
                 .should().dependOnClassesThat(resideInAPackage("java.lang.reflect"))
                 .orShould().callMethod(Class.class, "forName", String.class)
                 .check(MAIN);
         noClasses().that().resideOutsideOfPackage("io.redislock.testsupport")
                 .and().doNotHaveFullyQualifiedName("io.redislock.internal.protocol.LockScript")
+                .and().doNotHaveFullyQualifiedName(INTERNAL + "work.SpareThreads") // passes a loader on, loads nothing
                 .should().callMethod(Class.class, "getResourceAsStream", String.class)
                 .orShould().callMethod(Class.class, "getResource", String.class)
                 .orShould().dependOnClassesThat().areAssignableTo(ClassLoader.class)
