@@ -52,7 +52,7 @@ class WaitingHolderTest {
 
         virtual.pass(Duration.ofSeconds(8));
 
-        assertThat(warnings()).hasSize(1);
+        assertThat(warnings()).singleElement().asString().contains("\"report:0\"");
     }
 
     @Test

@@ -44,7 +44,7 @@ public record LockEnvironment(LockStore store, OwnerTokens tokens, Time clock, @
 
     /** The same for a call whose result needs an owner. */
     public <T> Mono<T> detached(LockKey key, Supplier<? extends MonoDiscardOnCancel.Source<T>> sources) {
-        return CallerSignals.of(scheduler,
+        return CallerSignals.of(scheduler, key.name(),
                 on -> new MonoDiscardOnCancel<>(sources, outcome -> signal(key, outcome), on));
     }
 

@@ -6,7 +6,6 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.WeakHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
-import org.jspecify.annotations.Nullable;
 import reactor.core.scheduler.Scheduler;
 import reactor.util.Logger;
 import reactor.util.Loggers;
@@ -40,12 +39,11 @@ final class Backlog {
         return starts.get();
     }
 
-    /** @param key {@code null} if it is not known */
-    synchronized void warn(Scheduler scheduler, @Nullable String key, Duration waited) {
+    synchronized void warn(Scheduler scheduler, String key, Duration waited) {
         long now = System.nanoTime();
         if (now - nextWarningNanos >= 0) {
             nextWarningNanos = now + WARNING_GAP_NANOS;
-            LOGGING.add(() -> LOG.warn("A call on " + (key == null ? "a lock" : "the lock " + WireText.shown(key))
+            LOGGING.add(() -> LOG.warn("A call on the lock " + WireText.shown(key)
                     + " has waited " + waited.toMillis() + " ms for a thread, and keeps what it has acquired. "
                     + remedy(scheduler)));
         }

@@ -32,32 +32,36 @@ public final class CallerSignals<T> implements CoreSubscriber<T>, Subscription {
 
     /** @param scheduler where signals are delivered; {@code null} for the thread on which they arise */
     public static <T> Mono<T> publishedOn(@Nullable Scheduler scheduler, Mono<T> signals) {
-        return of(scheduler, on -> on == null ? signals : signals.publishOn(on));
+        return of(scheduler, null, on -> on == null ? signals : signals.publishOn(on));
     }
 
-    /** @param call makes a call that signals on the given scheduler: the configured one, unless its caller blocks it */
-    public static <T> Mono<T> of(@Nullable Scheduler configured, Function<@Nullable Scheduler, Mono<T>> call) {
+    /**
+     * @param key for the warning about a grant that waits for the scheduler; {@code null} if the call acquires nothing
+     * @param call makes a call that signals on the given scheduler: the configured one, unless its caller blocks it
+     */
+    public static <T> Mono<T> of(@Nullable Scheduler configured, @Nullable String key,
+            Function<@Nullable Scheduler, Mono<T>> call) {
         return new Mono<>() {
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
                 CallerSignals<T> signals = new CallerSignals<>(actual);
-                call.apply(configured == null ? null : signals.inPlaceOf(configured)).subscribe(signals);
+                call.apply(configured == null ? null : signals.inPlaceOf(configured, key)).subscribe(signals);
             }
         };
     }
 
-    private Scheduler inPlaceOf(Scheduler configured) {
+    private Scheduler inPlaceOf(Scheduler configured, @Nullable String key) {
         Scheduler unblocked = BlockedThread.unblocked(configured, BlockedThread.levelOf(context), context);
         WorkScope work = WorkScope.ofAcquisition(context);
-        return work == null ? unblocked : new ForGrant(unblocked, work);
+        return work == null || key == null ? unblocked : new ForGrant(unblocked, work, key);
     }
 
     /** A lock is already held while its grant waits for the scheduler. */
-    private record ForGrant(Scheduler scheduler, WorkScope work) implements Scheduler {
+    private record ForGrant(Scheduler scheduler, WorkScope work, String key) implements Scheduler {
 
         @Override
         public Disposable schedule(Runnable task) {
-            return new HolderTask(work.time(), null, task).on(scheduler);
+            return new HolderTask(work.time(), key, task).on(scheduler);
         }
 
         @Override

@@ -28,7 +28,7 @@ final class HolderTask implements Disposable {
     private static final Deadlines IN_REAL_TIME = new Deadlines(Time.SYSTEM);
 
     private final Deadlines deadlines;
-    private final @Nullable String key;
+    private final String key;
     private final Runnable task;
     private final AtomicBoolean settled = new AtomicBoolean();
     private final Disposable.Swap timer = Disposables.swap();
@@ -36,8 +36,7 @@ final class HolderTask implements Disposable {
     private final Disposable.Swap onSpare = Disposables.swap();
     private volatile @Nullable Backlog backlog;
 
-    /** @param key {@code null} if it is not known */
-    HolderTask(Time time, @Nullable String key, Runnable task) {
+    HolderTask(Time time, String key, Runnable task) {
         this.deadlines = time == Time.SYSTEM ? IN_REAL_TIME : new Deadlines(time);
         this.key = key;
         this.task = task;
