@@ -201,11 +201,15 @@ final class SimulatedStore implements LockStore, QueueStore, BatchStore {
 
     @Override
     public Mono<?> replace(String key, String expected, String value) {
-        LockKey replaced = LockKey.of("", key);
-        return release(replaced, expected, LIFE).flatMap(answer -> switch (answer.reply()) {
-            case DONE -> value == null ? Mono.empty() : take(replaced, value, LIFE, LIFE);
-            case ABSENT -> take(replaced, expected, Duration.ofMillis(1), LIFE);
-            case OTHER -> Mono.empty();
+        return link.send("replace " + expected, key, LIFE, redis -> {
+            Optional<String> held = redis.get(key);
+            if (held.isEmpty() || held.get().equals(expected)) {
+                redis.swap(key, value == null ? "" : value, LIFE);
+                if (held.isEmpty() || value == null) {
+                    redis.delete(key);
+                }
+            }
+            return held;
         });
     }
 

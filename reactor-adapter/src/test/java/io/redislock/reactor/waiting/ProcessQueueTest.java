@@ -61,6 +61,24 @@ class ProcessQueueTest {
     }
 
     @Test
+    void queueHasATailWhileTheLastGivesUp() {
+        join(0);
+        String first = REDIS.redis().get(tail);
+        FaultProxy proxy = REDIS.proxy();
+        Disposable call = join(1, REDIS.locks(REDIS.client(proxy.uri(), ClientOptions.create()), same -> same),
+                WAITING);
+        String last = REDIS.redis().get(tail);
+        proxy.delayReplies(Duration.ofHours(1));
+
+        call.dispose();
+
+        Await.until("it has left the tail", () -> !Objects.equals(last, REDIS.redis().get(tail)));
+        assertThat(REDIS.redis().get(tail)).isEqualTo(first);
+        join(2);
+        assertServed(0, 2);
+    }
+
+    @Test
     void deadPredecessorIsPassed() {
         queueBehind("waiting", Duration.ofSeconds(1));
         join(0);

@@ -1,6 +1,5 @@
 package io.redislock.reactor.internal.lettuce;
 
-import io.redislock.internal.protocol.LockScript;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
@@ -23,6 +22,12 @@ record LettuceQueueStore(Connections connections, String lock, @Nullable Notific
 
     private static final String LIFE_MILLIS = Long.toString(LIFE.toMillis());
     private static final String SET = "redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2]) return 1";
+    /** Redis tracks an absent key until it is written, so that is written too. */
+    private static final String REPLACE = """
+            local held = redis.call('GET', KEYS[1])
+            if held and held ~= ARGV[1] then return end
+            redis.call('SET', KEYS[1], ARGV[2], 'PX', ARGV[3])
+            if not held or ARGV[2] == '' then redis.call('DEL', KEYS[1]) end""";
 
     @Override
     public QueueStore in(ContextView caller) {
@@ -59,16 +64,7 @@ record LettuceQueueStore(Connections connections, String lock, @Nullable Notific
 
     @Override
     public Mono<?> replace(String key, String expected, @Nullable String value) {
-        return call(StoreRequest.script(LockScript.RELEASE, name(key), new String[] {expected}))
-                .flatMap(answer -> switch (OwnedReply.parse(answer.reply())) {
-                    case DONE -> value == null ? Mono.empty() : take(key, value, LIFE_MILLIS);
-                    case ABSENT -> take(key, expected, "1"); // Redis tracks an absent key until it is written
-                    case OTHER -> Mono.empty();
-                });
-    }
-
-    private Mono<?> take(String key, String value, String millis) {
-        return call(StoreRequest.script(LockScript.TAKE, name(key), new String[] {value, millis}));
+        return call(StoreRequest.eval(REPLACE, name(key), expected, value == null ? "" : value, LIFE_MILLIS));
     }
 
     /** Processes with tracking publish nothing, so one that waited for their messages would hold up their queue. */

@@ -36,6 +36,6 @@ public interface QueueStore {
     /** Renews the key, and emits whether it exists. */
     Mono<Boolean> keep(String key);
 
-    /** Sets the key, or deletes it for {@code null}, if it holds the expected value. It may be absent for a moment. */
+    /** Sets the key, or deletes it for {@code null}, if it holds the expected value, in one step. */
     Mono<?> replace(String key, String expected, @Nullable String value);
 }

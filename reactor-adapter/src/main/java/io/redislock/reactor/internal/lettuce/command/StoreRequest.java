@@ -82,9 +82,8 @@ public abstract class StoreRequest<R> {
     }
 
     /** A rarely used script that answers a string or nil. */
-    public static StoreRequest<Optional<String>> eval(String script, String key) {
-        return new Plain<>(CommandType.EVAL, key, ValueIfPresent::new,
-                Words.ofScript(script, key, NONE, new String[0]));
+    public static StoreRequest<Optional<String>> eval(String script, String key, String... values) {
+        return new Plain<>(CommandType.EVAL, key, ValueIfPresent::new, Words.ofScript(script, key, NONE, values));
     }
 
     /** Asks for an answer only. */
