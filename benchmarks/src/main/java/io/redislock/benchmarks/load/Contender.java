@@ -63,6 +63,8 @@ final class Contender {
             case "open" -> answer("opened");
             case "contend" -> contend(client, words[2], Integer.parseInt(words[3]), Double.parseDouble(words[4]),
                     Long.parseLong(words[5]));
+            case "call" -> answer("rate " + calls(client, library, Integer.parseInt(words[2]),
+                    Boolean.parseBoolean(words[3]), Double.parseDouble(words[4])));
             case "wait" -> waitFor(client, words[2]);
             case "hold" -> answer("bytes " + LockFootprint.held(client, library, Integer.parseInt(words[2])));
             case "queue" -> answer("bytes " + LockFootprint.waiting(
@@ -76,6 +78,12 @@ final class Contender {
         Load.sleep((startNanos - System.nanoTime()) / 1e9);
         GrantLoad load = GrantLoad.on(client, key, waiters, seconds);
         answer("granted " + load.perSecond() + " " + load.worstWaitMillis());
+    }
+
+    /** @param hot whether all callers want one key */
+    private static double calls(LockClient client, LockLibrary library, int callers, boolean hot, double seconds) {
+        return CycleLoad.perSecond(library.key("call:"),
+                key -> client.withLock(hot ? library.key("hot") : key, Mono.just(true)), callers, callers, seconds);
     }
 
     private void waitFor(LockClient client, String key) {

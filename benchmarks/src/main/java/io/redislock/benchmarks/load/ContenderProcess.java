@@ -31,12 +31,17 @@ public final class ContenderProcess implements AutoCloseable {
      * @param heap the most its heap may have, as for {@code -Xmx}
      */
     public static ContenderProcess start(String redis, String heap) {
+        return start(redis, heap, System.getProperty("java.class.path"));
+    }
+
+    /** The same with another version of the library. */
+    public static ContenderProcess start(String redis, String heap, String classPath) {
         List<String> command = new ArrayList<>();
         command.add(Path.of(System.getProperty("java.home"), "bin", "java").toString());
         command.add("-Xmx" + heap);
         command.add("--enable-native-access=ALL-UNNAMED");
         command.add("-cp");
-        command.add(System.getProperty("java.class.path"));
+        command.add(classPath);
         command.add(Contender.class.getName());
         try {
             ContenderProcess started = new ContenderProcess(

@@ -1,5 +1,6 @@
 package io.redislock.benchmarks.suites;
 
+import io.redislock.benchmarks.clients.Release;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -47,6 +48,11 @@ public final class WithLockSuite implements Suite {
 
     @Override
     public void run(Bench bench) {
+        Release release = bench.release();
+        if (release != null) {
+            BesideRelease.measure(name(), bench, release);
+            return;
+        }
         RedisURI redis = bench.redis();
         measure(bench, redis, "loopback");
         try (FaultProxy network = FaultProxy.to(redis.getHost(), redis.getPort())) {
