@@ -357,6 +357,11 @@ public final class HeldLease {
         });
     }
 
+    /** See {@link LossSignal#afterReport}. */
+    void afterLossReport(Runnable task) {
+        lost.afterReport(task);
+    }
+
     void reportLoss(LockLoss reason, Duration heldFor) {
         if (isWithheld()) {
             return;

@@ -164,7 +164,7 @@ public final class HolderRelease {
         }
     }
 
-    /** In one task, so that the listeners know the outcome before the caller does. */
+    /** The listeners know how the lock has ended before its caller does. */
     private void signal(Outcome known, Runnable reportEnd) {
         Runnable signal = () -> {
             if (known == Outcome.UNANSWERED) {
@@ -175,7 +175,7 @@ public final class HolderRelease {
         };
         if (foundLoss != null || held.lease().loss().isPresent() || held.isRevoked()) {
             // Leases are often lost together. On the event loop, one slow error handler would hold up all the others.
-            environment.signalElsewhere(signal);
+            held.afterLossReport(() -> environment.signalElsewhere(signal));
         } else {
             environment.signal(held.owned().key(), signal);
         }

@@ -18,6 +18,7 @@ final class LossSignal {
     /** Needs no serializing: the lease decides whether it was lost or released first. */
     private final Sinks.One<LockLoss> sink = Sinks.unsafe().one();
     private volatile @Nullable Announcement announcement;
+    private volatile Sinks.@Nullable Empty<Void> reported;
 
     /** Emits the reason once lost; completes empty once released before that. */
     Mono<LockLoss> asMono() {
@@ -46,13 +47,28 @@ final class LossSignal {
      */
     void announce(LockLoss reason, Executor handlers, Runnable report, Runnable afterwards) {
         Announcement begun = new Announcement(handlers, afterwards);
-        begun.add(report);
+        Sinks.Empty<Void> done = Sinks.empty();
+        reported = done;
+        begun.add(() -> {
+            Steps.run(report);
+            done.tryEmitEmpty();
+        });
         announcement = begun;
         try {
             sink.tryEmitValue(reason);
         } finally {
             announcement = null;
             begun.countDown();
+        }
+    }
+
+    /** Runs a task at once, or else when the listeners have heard of the loss that is being announced. */
+    void afterReport(Runnable task) {
+        Sinks.Empty<Void> done = reported;
+        if (done == null) {
+            task.run();
+        } else {
+            done.asMono().subscribe(null, null, task);
         }
     }
 
