@@ -112,7 +112,13 @@ class ModelAgainstRedisTest {
 
         client.real.queue(key).replace(key, "node", null).block();
 
-        Await.until("the tracking entry is used up", () -> redis.exists(key) == 0 && client.toldByRedis.contains(key));
+        assertThat(redis.exists(key)).isZero();
+        String tracked = key + ":tracked";
+        client.real.query(LockKey.of("", tracked), Await.PATIENCE).block();
+        redis.setex(key, 60, "changed");
+        redis.setex(tracked, 60, "changed later");
+        Await.until("the later change is reported", () -> client.toldByRedis.contains(tracked));
+        assertThat(client.toldByRedis).doesNotContain(key);
     }
 
     private void step(Dice dice, Client client, LockKey lock, List<OwnerToken> owners, Duration expiry) {

@@ -103,7 +103,8 @@ class ThrowingListenerTest {
                 lock -> Mono.never()).block(Await.PATIENCE)).isInstanceOf(LockLostException.class);
 
         assertLogged("acquired", "lost");
-        assertThat(registry.get("redislock.hold").tag("outcome", "lost").timer().count()).isEqualTo(1);
+        Await.until("the next listener is told", () -> registry.find("redislock.hold").tag("outcome", "lost").timers()
+                .stream().anyMatch(timer -> timer.count() == 1));
     }
 
     @Test
@@ -121,12 +122,13 @@ class ThrowingListenerTest {
     }
 
     private void assertLogged(String... events) {
-        assertThat(thrownAt).contains(events);
-        String logged = log.toString(StandardCharsets.UTF_8);
-        assertThat(logged).contains("WARN io.redislock.LockListener - A lock listener threw");
         for (String event : events) {
-            assertThat(logged).contains("IllegalStateException: thrown at " + event);
+            Await.until("the log has " + event,
+                    () -> log.toString(StandardCharsets.UTF_8).contains("IllegalStateException: thrown at " + event));
         }
+        assertThat(thrownAt).contains(events);
+        assertThat(log.toString(StandardCharsets.UTF_8))
+                .contains("WARN io.redislock.LockListener - A lock listener threw");
     }
 
     private LockListener throwing() {
