@@ -86,8 +86,7 @@ final class OwnThread implements Scheduler {
 
     /** A thread of the same kind, not yet started. */
     Thread newThread(String suffix, Runnable body) {
-        Thread thread = mayBlock ? new Thread(null, body, name + suffix, 0, false)
-                : new NonBlockingThread(this, body, name + suffix);
+        Thread thread = mayBlock ? new Thread(body, name + suffix) : new NonBlockingThread(this, body, name + suffix);
         thread.setDaemon(true);
         return thread;
     }
@@ -110,7 +109,7 @@ final class OwnThread implements Scheduler {
         private final OwnThread owner;
 
         NonBlockingThread(OwnThread owner, Runnable body, String name) {
-            super(null, body, name, 0, false);
+            super(body, name);
             this.owner = owner;
         }
     }
