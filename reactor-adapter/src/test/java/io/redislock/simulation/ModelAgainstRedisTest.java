@@ -115,10 +115,11 @@ class ModelAgainstRedisTest {
         assertThat(redis.exists(key)).isZero();
         String tracked = key + ":tracked";
         client.real.query(LockKey.of("", tracked), Await.PATIENCE).block();
-        redis.setex(key, 60, "changed");
-        redis.setex(tracked, 60, "changed later");
+        redis.set(key, "changed");
+        redis.set(tracked, "changed later");
         Await.until("the later change is reported", () -> client.toldByRedis.contains(tracked));
         assertThat(client.toldByRedis).doesNotContain(key);
+        redis.del(key, tracked);
     }
 
     private void step(Dice dice, Client client, LockKey lock, List<OwnerToken> owners, Duration expiry) {

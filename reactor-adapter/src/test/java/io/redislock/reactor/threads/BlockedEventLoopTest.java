@@ -1,12 +1,23 @@
 package io.redislock.reactor.threads;
 
+import io.lettuce.core.api.sync.RedisCommands;
 import io.netty.util.concurrent.EventExecutor;
+import io.netty.util.internal.ThreadExecutorMap;
+import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.LocksFixture;
 import io.redislock.reactor.support.LoggedLines;
 import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.FaultProxy;
+import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -15,6 +26,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
+import reactor.core.scheduler.Schedulers;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -113,6 +125,79 @@ class BlockedEventLoopTest {
         }
 
         assertThat(served).succeedsWithin(Await.PATIENCE).isEqualTo((long) calls);
+    }
+
+    /** Work that was moved off the loop must behave as it does there. */
+    @Test
+    void workMayCallBlockWhenItsTurnHasRunLong() {
+        ReactiveRedisLocks locks = application.locks(application.builder(Topology.SINGLE));
+
+        List<Boolean> rejected = Flux.range(0, 16).flatMap(call -> locks.withLock("slow:" + call, lock -> {
+            Gate.sleep(30);
+            return Mono.just(Schedulers.isInNonBlockingThread());
+        })).collectList().block(Await.PATIENCE);
+
+        assertThat(rejected).hasSize(16).containsOnly(false);
+    }
+
+    @Test
+    void writtenAcquisitionsDoNotKeepTheWindowShut() {
+        FaultProxy proxy = application.own(FaultProxy.to(application.server()));
+        ReactiveRedisLocks locks = application.locks(application.builder(proxy.uri()));
+        proxy.delayReplies(Duration.ofMillis(100));
+        Gate gate = application.gate();
+        EventExecutor loop = loopOf(locks);
+        LockOptions brief = locks.defaults().commandTimeout(Duration.ofSeconds(3));
+
+        loop.execute(() -> {
+            IntStream.range(0, 600).forEach(call -> locks.withLock("burst:" + call, brief, Mono::just)
+                    .onErrorComplete().subscribe());
+            loop.execute(gate::block); // after the task that writes the last of them
+        });
+        gate.awaitBlocked(1);
+
+        assertThat(locks.withLock("later", lock -> Mono.just("served")).toFuture())
+                .succeedsWithin(Await.PATIENCE).isEqualTo("served");
+    }
+
+    @Test
+    void writtenRenewalIsRepeatedOnAFreeLoop() {
+        EmbeddedRedis server = application.server();
+        FaultProxy proxy = application.own(FaultProxy.to(server));
+        ReactiveRedisLocks locks = application.locks(application.builder(proxy.uri()));
+        RedisCommands<String, String> rival = application.rival(server);
+        Gate gate = application.gate();
+        EventExecutor loop = loopOf(locks);
+        Duration expiry = Duration.ofSeconds(6);
+        RedisLock lock = locks.acquire("job", locks.defaults().expiry(expiry).aroundWork()).block(Await.PATIENCE);
+        proxy.delayReplies(Duration.ofMillis(200));
+
+        AtomicLong left = new AtomicLong(Long.MAX_VALUE);
+        Await.until("a renewal has run", () -> left.getAndSet(rival.pttl("job")) < left.get());
+        loop.execute(gate::block);
+        gate.awaitBlocked(1);
+        proxy.delayReplies(Duration.ZERO);
+
+        Await.within(expiry, () -> !lock.isAcquired());
+        assertThat(lock.isAcquired()).isTrue();
+    }
+
+    @Test
+    void firstConnectionForReplicasAvoidsALoopThatNoLockUses() {
+        ReactiveRedisLocks locks = application.locks(
+                application.builder(Topology.REPLICA).defaults(LocksFixture.PATIENT));
+        Gate gate = application.gate();
+        EventExecutor used = loopOf(locks);
+        application.loops().stream().filter(loop -> loop != used).forEach(loop -> loop.execute(gate::block));
+        gate.awaitBlocked(1);
+
+        assertThat(locks.withLock("replicated", LocksFixture.PATIENT.replicas(1), lock -> Mono.just("served"))
+                .toFuture()).succeedsWithin(Await.PATIENCE).isEqualTo("served");
+    }
+
+    private static EventExecutor loopOf(ReactiveRedisLocks locks) {
+        return locks.query("any").then(Mono.fromSupplier(ThreadExecutorMap::currentExecutor))
+                .repeatWhenEmpty(attempts -> attempts).block(Await.PATIENCE);
     }
 
     /** On a slow machine, work may start on another thread: then it is tried again. */

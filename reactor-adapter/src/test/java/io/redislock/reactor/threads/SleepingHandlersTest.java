@@ -1,5 +1,7 @@
 package io.redislock.reactor.threads;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import io.lettuce.core.api.sync.RedisCommands;
 import io.redislock.LockListener;
 import io.redislock.LockLoss;
@@ -7,11 +9,15 @@ import io.redislock.LockLostException;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
+import java.io.OutputStream;
+import java.io.PrintStream;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -21,6 +27,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /** A handler that never returns delays no other, not even one of the same lock. */
@@ -104,6 +111,46 @@ class SleepingHandlersTest {
         locks.acquire("job:2", brief).block(Await.PATIENCE);
         Bystanders.assertCallsAreServed(locks);
         bystanders.assertLeasesAreKept();
+    }
+
+    /** The warning about a lease that cannot be renewed arises on the timer's thread. */
+    @Test
+    void blockedLogStopsNoDeadline() {
+        EmbeddedRedis server = application.server();
+        ReactiveRedisLocks locks = application.locks(application.builder(server.uri()));
+        Gate gate = application.gate();
+        CompletableFuture<Void> working = new CompletableFuture<>();
+        CompletableFuture<Void> cancelled = new CompletableFuture<>();
+        locks.withLock("job", locks.defaults().expiry(Bystanders.EXPIRY), lock -> Mono.never()
+                .doOnSubscribe(subscription -> working.complete(null))
+                .doOnCancel(() -> cancelled.complete(null))).onErrorComplete().subscribe();
+        assertThat(working).succeedsWithin(Await.PATIENCE);
+        PrintStream console = System.err;
+
+        System.setErr(new PrintStream(new OutputStream() {
+            @Override
+            public void write(int ignored) {
+                gate.block();
+            }
+        }));
+        try {
+            server.pause();
+            assertThat(cancelled).succeedsWithin(Await.PATIENCE);
+        } finally {
+            System.setErr(console);
+            server.resume();
+        }
+    }
+
+    @Test
+    void outcomeThatWaitsForAThreadCountsAsOnePendingCall() {
+        ReactiveRedisLocks locks = application.locks(application.builder(Topology.SINGLE).maxPending(16));
+        List<RedisLock> held = Flux.range(0, 160).concatMap(key -> locks.acquire("held:" + key)).collectList()
+                .block(Await.PATIENCE);
+        LockOptions brief = locks.defaults().waitAtMost(Duration.ofMillis(50));
+
+        assertThat(Flux.fromIterable(held).flatMap(lock -> locks.acquire(lock.key(), brief), 16).collectList()
+                .block(Await.PATIENCE)).isEmpty();
     }
 
     private static void blockIf(boolean condition, Gate gate) {

@@ -86,6 +86,6 @@ class CloseAtScaleTest {
                 .doesNotContainKeys("released", "releaseFailed");
         Await.until("the connection is closed", () -> FIXTURE.otherConnections() == 0);
         Await.until("the threads that were added for the losses have ended", () -> Thread.getAllStackTraces().keySet()
-                .stream().noneMatch(thread -> thread.getName().matches("redislock-(loss|signal)-.*")));
+                .stream().noneMatch(thread -> thread.getName().matches("redislock-(loss|signal|overflow)-.*")));
     }
 }

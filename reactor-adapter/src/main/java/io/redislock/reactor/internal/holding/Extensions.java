@@ -212,7 +212,7 @@ final class Extensions {
             end(() -> {
                 held.onExtensionFailed(failure);
                 if (failure instanceof StoreFailure store && store.outcomeUnknown()) {
-                    if (!awaitLateReply) {
+                    if (!awaitLateReply || store.isStranded()) {
                         fail(failure);
                     }
                     // No longer in flight, so it must send nothing that could follow the release.

@@ -9,6 +9,7 @@ import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.Sharing;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
+import io.redislock.reactor.internal.time.Log;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
@@ -16,8 +17,6 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
-import reactor.util.Logger;
-import reactor.util.Loggers;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
@@ -28,7 +27,7 @@ import reactor.util.context.ContextView;
  */
 public final class HeldLease {
 
-    private static final Logger LOG = Loggers.getLogger("io.redislock.reactor.RedisLock");
+    private static final Log LOG = Log.of("io.redislock.reactor.RedisLock");
 
     private static final AtomicReferenceFieldUpdater<HeldLease, String> SHOWN_VALUE =
             AtomicReferenceFieldUpdater.newUpdater(HeldLease.class, String.class, "shownValue");

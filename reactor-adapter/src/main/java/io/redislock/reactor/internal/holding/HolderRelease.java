@@ -5,6 +5,7 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.holding.Release.Outcome;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.time.Deadline;
+import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.work.WorkEnd;
 import java.time.Duration;
 import java.util.Objects;
@@ -13,8 +14,6 @@ import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
-import reactor.util.Logger;
-import reactor.util.Loggers;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
@@ -27,7 +26,7 @@ import reactor.util.context.ContextView;
  */
 public final class HolderRelease {
 
-    private static final Logger LOG = Loggers.getLogger("io.redislock.reactor.RedisLock");
+    private static final Log LOG = Log.of("io.redislock.reactor.RedisLock");
 
     private static final Duration HAND_OFF_PATIENCE = Duration.ofMillis(500);
     private static final AtomicIntegerFieldUpdater<HolderRelease> BEGUN =
@@ -175,9 +174,9 @@ public final class HolderRelease {
         };
         if (foundLoss != null || held.lease().loss().isPresent() || held.isRevoked()) {
             // Leases are often lost together. On the event loop, one slow error handler would hold up all the others.
-            held.afterLossReport(() -> environment.signalElsewhere(signal));
+            held.afterLossReport(() -> environment.deliverElsewhere(signal));
         } else {
-            environment.signal(held.owned().key(), signal);
+            environment.deliver(held.owned().key(), signal);
         }
     }
 

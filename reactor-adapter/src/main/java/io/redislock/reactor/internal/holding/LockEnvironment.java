@@ -35,17 +35,17 @@ public record LockEnvironment(LockStore store, OwnerTokens tokens, Time clock, @
         Notes notes, Batches batches, Admission admission) {
 
     /**
-     * A call whose result needs no owner, delivered as by {@link #signal} and then on the configured scheduler. For
+     * A call whose result needs no owner, delivered as by {@link #deliver} and then on the configured scheduler. For
      * others, see {@code MonoDiscardOnCancel}.
      */
     public <T> Mono<T> scheduled(LockKey key, Mono<T> signals) {
-        return CallerSignals.publishedOn(scheduler, new MonoSignalOn<>(signals, outcome -> signal(key, outcome)));
+        return CallerSignals.publishedOn(scheduler, new MonoSignalOn<>(signals, outcome -> deliver(key, outcome)));
     }
 
     /** The same for a call whose result needs an owner. */
     public <T> Mono<T> detached(LockKey key, Supplier<? extends MonoDiscardOnCancel.Source<T>> sources) {
         return CallerSignals.of(scheduler, key.name(),
-                on -> new MonoDiscardOnCancel<>(sources, outcome -> signal(key, outcome), on));
+                on -> new MonoDiscardOnCancel<>(sources, outcome -> deliver(key, outcome), on));
     }
 
     /** Runs code that calls a subscriber or listener: on the present thread, unless that cannot spare the time. */
@@ -55,7 +55,7 @@ public record LockEnvironment(LockStore store, OwnerTokens tokens, Time clock, @
         }
     }
 
-    /** As {@link #signal}, for code that must not queue behind a burst of results. It leaves only the timer's thread. */
+    /** As {@link #signal}, for code that must not queue behind a burst of results. It leaves only the timer. */
     public void signalPromptly(Runnable code) {
         if (clock.threads().isTimer()) {
             signalElsewhere(code);
@@ -64,12 +64,25 @@ public record LockEnvironment(LockStore store, OwnerTokens tokens, Time clock, @
         }
     }
 
-    /** It counts as a pending call while it waits for a thread, and closing waits for it. */
-    void signalElsewhere(Runnable code) {
+    /** As {@link #signal}, for a call that has given up its slot. It counts as pending while it waits for a thread. */
+    void deliver(LockKey key, Runnable result) {
+        if (!clock.threads().tryHere(key.name(), result)) {
+            deliverElsewhere(result);
+        }
+    }
+
+    void deliverElsewhere(Runnable result) {
         Admission.Slot slot = admission.admitResult();
+        signalElsewhere(() -> {
+            admission.end(slot);
+            result.run();
+        });
+    }
+
+    /** Closing waits for it. */
+    private void signalElsewhere(Runnable code) {
         closing.begin();
         clock.threads().elsewhere(() -> {
-            admission.end(slot);
             Steps.run(code);
             closing.end();
         });

@@ -2,13 +2,12 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.internal.protocol.HolderNote;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.time.Log;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
-import reactor.util.Logger;
-import reactor.util.Loggers;
 
 /** The {@link HolderNote}s of one instance. A lease that finds no room for one tries again when it is extended. */
 public final class Notes {
@@ -18,7 +17,7 @@ public final class Notes {
 
     /** Leaders may use as many again, so that other locks cannot crowd them out. */
     private static final int MOST = 1_000;
-    private static final Logger LOG = Loggers.getLogger(Notes.class);
+    private static final Log LOG = Log.of(Notes.class);
 
     private final String instance;
     private final Map<HeldLease, Note> notes = new HashMap<>();

@@ -7,6 +7,7 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.operator.Backoff;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.Log;
 import java.time.Duration;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
@@ -14,8 +15,6 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
-import reactor.util.Logger;
-import reactor.util.Loggers;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
@@ -74,7 +73,7 @@ public final class Release implements CoreSubscriber<Answer<OwnedReply>> {
     private static final LockOptions REPEATED = LockOptions.defaults()
             .retry(Long.MAX_VALUE, Duration.ofMillis(50)).maxRetryDelay(Duration.ofSeconds(1));
 
-    private static final Logger LOG = Loggers.getLogger("io.redislock.reactor.Release");
+    private static final Log LOG = Log.of("io.redislock.reactor.Release");
 
     private static final AtomicIntegerFieldUpdater<Release> REPORTED =
             AtomicIntegerFieldUpdater.newUpdater(Release.class, "reported");

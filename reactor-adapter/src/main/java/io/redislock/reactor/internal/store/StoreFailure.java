@@ -14,12 +14,14 @@ public final class StoreFailure extends RuntimeException {
 
     private final boolean timeout;
     private final boolean outcomeUnknown;
+    private final boolean stranded;
     private final transient Mono<Void> over;
     private final transient Mono<? extends Answer<?>> lateReply;
 
     private StoreFailure(String message, @Nullable Throwable cause, boolean timeout, boolean outcomeUnknown,
-            Mono<Void> over, Mono<? extends Answer<?>> lateReply) {
+            Mono<Void> over, Mono<? extends Answer<?>> lateReply, boolean stranded) {
         super(message, cause, false, false);
+        this.stranded = stranded;
         this.timeout = timeout;
         this.outcomeUnknown = outcomeUnknown;
         this.over = over;
@@ -28,12 +30,12 @@ public final class StoreFailure extends RuntimeException {
 
     /** The command certainly had no effect, and never will. */
     public static StoreFailure withoutEffect(String message, @Nullable Throwable cause) {
-        return new StoreFailure(message, cause, false, false, Mono.never(), Mono.empty());
+        return new StoreFailure(message, cause, false, false, Mono.never(), Mono.empty(), false);
     }
 
     /** The command may have run, and will not run later. */
     public static StoreFailure outcomeUnknown(String message, @Nullable Throwable cause) {
-        return new StoreFailure(message, cause, false, true, Mono.empty(), Mono.empty());
+        return new StoreFailure(message, cause, false, true, Mono.empty(), Mono.empty(), false);
     }
 
     /**
@@ -45,18 +47,28 @@ public final class StoreFailure extends RuntimeException {
      */
     public static StoreFailure timedOut(String message, @Nullable Throwable cause, boolean mayHaveRun, Mono<Void> over,
             Mono<? extends Answer<?>> lateReply) {
-        return new StoreFailure(message, cause, true, mayHaveRun, over, lateReply);
+        return new StoreFailure(message, cause, true, mayHaveRun, over, lateReply, false);
+    }
+
+    /** As {@link #timedOut}, for a written command whose reply cannot be read because its event loop is blocked. */
+    public static StoreFailure stranded(String message, Mono<Void> over, Mono<? extends Answer<?>> lateReply) {
+        return new StoreFailure(message, null, true, true, over, lateReply, true);
     }
 
     /** The same failure for one part of a command, whose late reply is picked from that of the whole. */
     public StoreFailure ofPart(Function<Answer<?>, Answer<?>> part) {
         return new StoreFailure(String.valueOf(getMessage()), getCause(), timeout, outcomeUnknown, over,
-                lateReply.map(part));
+                lateReply.map(part), stranded);
     }
 
     /** Whether the time was up before there was an answer. */
     public boolean isTimeout() {
         return timeout;
+    }
+
+    /** Whether the delay is not the server's, so that further commands need not wait for this one to be over. */
+    public boolean isStranded() {
+        return stranded;
     }
 
     /** Whether the command may have run. */

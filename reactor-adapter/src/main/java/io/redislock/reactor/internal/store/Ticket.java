@@ -88,9 +88,10 @@ public abstract class Ticket extends Deadline {
         leave(true);
     }
 
-    /** The command has failed. If it only timed out, it stays in flight until it is over. */
+    /** The command has failed. If Redis is only late, it stays in flight until it is over. */
     protected final void leave(Throwable failure) {
-        if (failure instanceof StoreFailure store && store.isTimeout() && store.outcomeUnknown()) {
+        if (failure instanceof StoreFailure store && store.isTimeout() && store.outcomeUnknown()
+                && !store.isStranded()) {
             // One that is over already got no late answer, as when no majority of Redlock's servers was connected.
             AtomicBoolean later = new AtomicBoolean();
             store.over().subscribe(null, null, () -> leave(later.get()));

@@ -15,8 +15,10 @@ import reactor.core.scheduler.Schedulers;
  * <pre>
  *   redislock-timer     renewals, deadlines and timeouts; never the application's code
  *   redislock-loss      the handlers of a loss: cancelling the work, subscribers of lost(), listeners
- *   redislock-signal    outcomes that arise on the timer, or on an event loop that has used up its {@link LoopBudget}
+ *   redislock-signal    outcomes that arise on the timer
+ *   redislock-overflow  outcomes that an event loop has no time for, see {@link LoopBudget}
  *   redislock-connect   the steps of connecting that may block
+ *   redislock-log       the timer's log lines
  * </pre>
  *
  * <p>Each starts on first use. Once all locks are closed, each ends as soon as it has no task left.
@@ -34,9 +36,13 @@ public final class LibraryThreads implements Threads {
     private final OwnThread timer = new OwnThread("redislock-timer", false, this::isRetained);
     private final OwnThread loss = new OwnThread("redislock-loss", false, this::isRetained);
     private final OwnThread signal = new OwnThread("redislock-signal", false, this::isRetained);
+    /** Reactor allows {@code block()} on Lettuce's event loops, so it must not fail only when a turn runs long. */
+    private final OwnThread overflow = new OwnThread("redislock-overflow", true, this::isRetained);
+    private final OwnThread log = new OwnThread("redislock-log", true, () -> false);
     private final OwnThread connect = new OwnThread("redislock-connect", true, this::isRetained);
     private final GrowingPool losses = new GrowingPool(loss, timer, LOSS_PATIENCE);
     private final GrowingPool signals = new GrowingPool(signal, timer, PATIENCE);
+    private final GrowingPool overflows = new GrowingPool(overflow, timer, PATIENCE);
     private final Scheduler connecting = Schedulers.fromExecutor(new GrowingPool(connect, timer, PATIENCE));
 
     private LibraryThreads() {
@@ -51,6 +57,10 @@ public final class LibraryThreads implements Threads {
         return timer;
     }
 
+    void log(Runnable line) {
+        log.schedule(line);
+    }
+
     @Override
     public boolean tryHere(String key, Runnable code) {
         return !isTimer() && LoopBudget.tryRun(key, code);
@@ -63,7 +73,7 @@ public final class LibraryThreads implements Threads {
 
     @Override
     public void elsewhere(Runnable code) {
-        signals.execute(code);
+        (isTimer() ? signals : overflows).execute(code);
     }
 
     @Override
@@ -77,7 +87,7 @@ public final class LibraryThreads implements Threads {
         Disposable.Swap once = Disposables.swap();
         once.replace(() -> {
             users.decrementAndGet();
-            List.of(timer, loss, signal, connect).forEach(OwnThread::endIfUnused);
+            List.of(timer, loss, signal, overflow, connect).forEach(OwnThread::endIfUnused);
         });
         return once;
     }

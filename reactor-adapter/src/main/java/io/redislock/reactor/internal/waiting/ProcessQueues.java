@@ -3,14 +3,13 @@ package io.redislock.reactor.internal.waiting;
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.QueueStore;
+import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReferenceArray;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
-import reactor.util.Logger;
-import reactor.util.Loggers;
 
 /** What the queues of all keys share in this process: names, limits, and a short memory of keys that were just used. */
 final class ProcessQueues {
@@ -22,7 +21,7 @@ final class ProcessQueues {
     /** Precedes the rank in an id. Earlier releases write none, and take ids as they are. */
     private static final char RANK = '/';
     private static final int REMEMBERED = 1024;
-    private static final Logger LOG = Loggers.getLogger(ProcessQueues.class);
+    private static final Log LOG = Log.of(ProcessQueues.class);
 
     private final LockStore store;
     private final Closing closing;

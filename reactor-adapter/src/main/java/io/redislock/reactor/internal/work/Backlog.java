@@ -2,22 +2,19 @@ package io.redislock.reactor.internal.work;
 
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.time.Log;
 import java.time.Duration;
 import java.util.Map;
 import java.util.WeakHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import reactor.core.scheduler.Scheduler;
-import reactor.util.Logger;
-import reactor.util.Loggers;
 
 /** What is known of the holders that wait for one scheduler: whether their queue moves, and when it was reported. */
 final class Backlog {
 
-    private static final Logger LOG = Loggers.getLogger(RedisLock.class);
+    private static final Log LOG = Log.of(RedisLock.class);
     private static final long WARNING_GAP_NANOS = Duration.ofSeconds(10).toNanos();
     private static final Map<Scheduler, Backlog> ALL = new WeakHashMap<>();
-    /** An appender is the application's code, and may block: it must not run on the timer thread. */
-    private static final SpareThreads LOGGING = new SpareThreads(ThreadKind.PLATFORM::newThread, () -> 1);
 
     private final AtomicInteger starts = new AtomicInteger();
     private long nextWarningNanos = System.nanoTime();
@@ -43,9 +40,8 @@ final class Backlog {
         long now = System.nanoTime();
         if (now - nextWarningNanos >= 0) {
             nextWarningNanos = now + WARNING_GAP_NANOS;
-            LOGGING.add(() -> LOG.warn("A call on the lock " + WireText.shown(key)
-                    + " has waited " + waited.toMillis() + " ms for a thread, and keeps what it has acquired. "
-                    + remedy(scheduler)));
+            LOG.warn("A call on the lock {} has waited {} ms for a thread, and keeps what it has acquired. {}",
+                    WireText.shown(key), waited.toMillis(), remedy(scheduler));
         }
     }
 

@@ -24,7 +24,7 @@ final class ThreadKind {
     /** Virtual threads are reached by reflection, because this is compiled for Java 17. */
     private static final @Nullable Method IS_VIRTUAL = isVirtual();
 
-    static final ThreadKind PLATFORM = new ThreadKind(task -> new Thread(null, task, "", 0, false));
+    private static final ThreadKind PLATFORM = new ThreadKind(task -> new Thread(null, task, "", 0, false));
     private static final ThreadKind VIRTUAL = virtualIfSupported();
 
     private final ThreadFactory factory;
@@ -58,7 +58,7 @@ final class ThreadKind {
                 new SpareThreads(this::newThread, () -> level == 0 ? LIMIT : Math.max(LIMIT, outermost.get())));
     }
 
-    Thread newThread(Runnable task) {
+    private Thread newThread(Runnable task) {
         Thread thread = factory.newThread(task);
         thread.setName("redislock-spare-" + NUMBER.incrementAndGet());
         thread.setDaemon(true);

@@ -11,6 +11,7 @@ import io.redislock.reactor.internal.lettuce.command.Redirection;
 import io.redislock.reactor.internal.lettuce.connection.Endpoint;
 import io.redislock.reactor.internal.lettuce.connection.HiddenField;
 import io.redislock.reactor.internal.time.LibraryThreads;
+import io.redislock.reactor.internal.time.Log;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashSet;
@@ -25,8 +26,6 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
-import reactor.util.Logger;
-import reactor.util.Loggers;
 
 /**
  * Connects to the nodes of a Cluster and reads their views of the topology. Lettuce's own refresh is not used: it
@@ -37,7 +36,7 @@ final class ClusterNodes {
     /** How many nodes a refresh picks, so that its cost does not grow with the Cluster. */
     private static final int SAMPLE = 3;
 
-    private static final Logger LOG = Loggers.getLogger(ClusterNodes.class);
+    private static final Log LOG = Log.of(ClusterNodes.class);
 
     private final RedisClusterClient cluster;
     private final RedisClient client;

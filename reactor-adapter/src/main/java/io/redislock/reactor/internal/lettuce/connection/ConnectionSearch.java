@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.lettuce.connection;
 import io.lettuce.core.RedisBusyException;
 import io.lettuce.core.RedisCommandTimeoutException;
 import io.netty.channel.ConnectTimeoutException;
+import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.concurrent.ThreadLocalRandom;
@@ -12,8 +13,6 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
-import reactor.util.Logger;
-import reactor.util.Loggers;
 
 /** Tries to connect, at random intervals, until it is ended. */
 final class ConnectionSearch {
@@ -24,7 +23,7 @@ final class ConnectionSearch {
     /** A try at a silent server takes longer than a pause, and one of them far longer, see {@link ConnectTimeout}. */
     private static final int TRIES_AT_ONCE = 5;
 
-    private static final Logger LOG = Loggers.getLogger(ConnectionSearch.class);
+    private static final Log LOG = Log.of(ConnectionSearch.class).detached();
 
     private final Mono<?> attempt;
     private final BooleanSupplier connected;
@@ -76,7 +75,7 @@ final class ConnectionSearch {
         String message = "Redis cannot be reached: " + cause.getMessage()
                 + (root == cause ? "" : ": " + root.getMessage());
         if (failure == null) {
-            LOG.warn(message);
+            LOG.warn("{}", message);
         }
         mayBePaused = connected.getAsBoolean() || isSilence(cause);
         failure = message;

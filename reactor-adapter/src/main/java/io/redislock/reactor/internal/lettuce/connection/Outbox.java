@@ -217,6 +217,14 @@ public final class Outbox implements Sender {
         }
     }
 
+    /** See {@link LoopWatch#checkSiblings}. */
+    public void checkOtherLoops() {
+        LoopWatch watching = watch;
+        if (watching != null) {
+            watching.checkSiblings();
+        }
+    }
+
     @Override
     public boolean isBlocked() {
         LoopWatch watching = watch;

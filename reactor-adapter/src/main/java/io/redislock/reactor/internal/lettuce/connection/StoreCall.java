@@ -292,13 +292,14 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                 return; // cancelled
             }
             StoreCommand<R> current = command;
+            boolean stranded = mayHaveRun && current != null && current.isEventLoopBlocked();
             String message = mayHaveRun
                     ? "Redis did not answer within " + call.timeout.toMillis() + " ms; the command may have run"
-                            + (current != null && current.isEventLoopBlocked() ? "; " + LoopWatch.BLOCKED : "")
+                            + (stranded ? "; " + LoopWatch.BLOCKED : "")
                     : "the command was not sent within " + call.timeout.toMillis() + " ms: "
                             + (lastError == null ? server().obstacle() : "Redis answered " + lastError);
-            takeSubscriber().onError(StoreFailure.timedOut(message, null, mayHaveRun, end.over.asMono(),
-                    end.late.asMono()));
+            takeSubscriber().onError(stranded ? StoreFailure.stranded(message, end.over.asMono(), end.late.asMono())
+                    : StoreFailure.timedOut(message, null, mayHaveRun, end.over.asMono(), end.late.asMono()));
         }
 
         /** Only for the thread that has ended the call. */

@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.lettuce.loop;
 
 import io.netty.util.concurrent.EventExecutor;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.LoopBudget;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
@@ -9,8 +10,6 @@ import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
-import reactor.util.Logger;
-import reactor.util.Loggers;
 
 /**
  * Notices that the event loop of a connection is blocked, and logs the code that blocks it.
@@ -29,7 +28,7 @@ public final class LoopWatch {
     private static final int TICKS_WHILE_RUNNING = 7;
     private static final long WARNING_GAP_NANOS = Duration.ofSeconds(10).toNanos();
 
-    private static final Logger LOG = Loggers.getLogger(LoopWatch.class);
+    private static final Log LOG = Log.of(LoopWatch.class);
     /** The watches in this process whose loops are blocked. */
     private static final AtomicInteger BLOCKED_LOOPS = new AtomicInteger();
     /** Used on the timer's thread only. */
@@ -57,6 +56,13 @@ public final class LoopWatch {
         this.awaited = awaited;
         this.onBlocked = onBlocked;
         probe();
+    }
+
+    /** Checks the other loops of its group once, because a new connection may get one that is not watched yet. */
+    public void checkSiblings() {
+        for (EventExecutor sibling : loop.parent()) {
+            new LoopWatch(sibling, () -> false, () -> { }).begin();
+        }
     }
 
     /** Whether a new connection may be assigned to a blocked loop. */

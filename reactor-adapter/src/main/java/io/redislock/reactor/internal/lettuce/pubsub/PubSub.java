@@ -9,6 +9,7 @@ import io.redislock.reactor.internal.lettuce.command.ScriptOutput;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.Subscriptions;
+import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.Map;
@@ -21,8 +22,6 @@ import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
-import reactor.util.Logger;
-import reactor.util.Loggers;
 import reactor.util.retry.Retry;
 
 /**
@@ -35,7 +34,7 @@ public final class PubSub {
     private static final Retry RECONNECT = Retry.backoff(Long.MAX_VALUE, Duration.ofMillis(100))
             .maxBackoff(Duration.ofMinutes(1)).transientErrors(true).filter(failure -> !isRefusal(failure))
             .scheduler(Time.SYSTEM.timers());
-    private static final Logger LOG = Loggers.getLogger(PubSub.class);
+    private static final Log LOG = Log.of(PubSub.class);
 
     private record Publishing(Dialect dialect, Map<String, PublishingScript> scripts) {
     }

@@ -187,7 +187,7 @@ final class Acknowledgements {
 
     private synchronized Mono<WaitConnection> connected() {
         return connection != null && connection.isOpen() ? Mono.just(connection)
-                : connections.openBeside(session.server()).timed()
+                : connections.openBeside(session.server()).doFirst(session.server().outbox()::checkOtherLoops).timed()
                         .map(opened -> adopt(new WaitConnection(opened.get(), replicas, opened.elapsed())));
     }
 
