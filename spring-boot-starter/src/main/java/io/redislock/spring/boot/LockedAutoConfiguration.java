@@ -20,7 +20,7 @@ import org.springframework.core.env.Environment;
 class LockedAutoConfiguration {
 
     /** Has no condition, because ahead-of-time processing would fix its outcome when the application is built. */
-    @Bean
+    @Bean(LockedAudit.BEAN_NAME)
     @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
     static LockedAudit redisLockAudit(ConfigurableListableBeanFactory beans, Environment environment) {
         return new LockedAudit(beans, new OnSwitch.Enabled().isOn(environment));

@@ -8,6 +8,7 @@ import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;
 import java.lang.reflect.Proxy;
 import java.util.UUID;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 
 import io.redislock.reactor.RedisLock;
@@ -20,15 +21,23 @@ import org.springframework.aop.framework.AopProxyUtils;
 import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.aop.framework.autoproxy.AbstractAutoProxyCreator;
 import org.springframework.aop.framework.autoproxy.target.LazyInitTargetSourceCreator;
+import org.springframework.beans.BeanUtils;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.FactoryBean;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.beans.factory.config.BeanPostProcessor;
+import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.autoconfigure.aop.AopAutoConfiguration;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.context.annotation.Lazy;
 import org.springframework.context.annotation.Scope;
 import org.springframework.context.annotation.ScopedProxyMode;
 import org.springframework.core.Ordered;
+import org.springframework.core.OverridingClassLoader;
+import org.springframework.scheduling.annotation.Scheduled;
+import org.springframework.scheduling.annotation.ScheduledAnnotationBeanPostProcessor;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
 
 /** A bean whose method would run unlocked is refused, and one that locks is not. */
 class LockedAuditTest {
@@ -36,9 +45,54 @@ class LockedAuditTest {
     private final ApplicationContextRunner runner = Contexts.on(RedisServer.shared())
             .withPropertyValues("redislock.key-prefix=" + UUID.randomUUID());
 
+    @ParameterizedTest
+    @ValueSource(classes = {Twice.class, TwiceInOneAnnotation.class})
+    void twoLockAnnotationsOnOneMethodAreRefused(Class<?> job) {
+        assertRefused(runner.withBean("job", job), job.getSimpleName() + ".run", "2 lock annotations", "keys");
+    }
+
+    @ParameterizedTest
+    @ValueSource(classes = {OfTwoInterfaces.class, OfClassAndInterface.class})
+    void differentLocksFromUnrelatedSupertypesAreRefused(Class<?> job) {
+        assertRefused(runner.withBean("job", job), "StockJob.run", "different lock", "keys");
+    }
+
+    @ParameterizedTest
+    @ValueSource(classes = {Deciding.class, ScopedDeciding.class, Agreeing.class})
+    void supertypesMayAgreeOrBeOverridden(Class<?> job) {
+        assertLocks(runner.withUserConfiguration(job));
+    }
+
     @Test
-    void twoLockAnnotationsOnOneMethodAreRefused() {
-        assertRefused(runner.withBean("job", Twice.class), "Twice.run", "2 lock annotations", "keys");
+    void scheduledMethodInACircularReferenceIsRefused() {
+        assertRefused(scheduling().withBean("job", CircularScheduled.class), "circular reference", "@Lazy");
+    }
+
+    @Test
+    void scheduledMethodOfABeanThatRefersToItselfLazilyLocks() {
+        scheduling().withBean("job", LazilyCircular.class).run(context ->
+                assertThat(context.getBean(LazilyCircular.class).firstRun().block(Await.PATIENCE)).isTrue());
+    }
+
+    @Test
+    void beanWithAnUnreadableAnnotationStarts() throws ClassNotFoundException {
+        ClassLoader incomplete = new OverridingClassLoader(getClass().getClassLoader()) {
+            @Override
+            protected boolean isEligibleForOverriding(String name) {
+                return name.startsWith(LockedAuditTest.class.getName());
+            }
+
+            @Override
+            public Class<?> loadClass(String name, boolean resolve) throws ClassNotFoundException {
+                if (name.equals(Missing.class.getName())) {
+                    throw new ClassNotFoundException(name);
+                }
+                return super.loadClass(name, resolve);
+            }
+        };
+        Object unreadable = BeanUtils.instantiateClass(incomplete.loadClass(Unreadable.class.getName()));
+
+        withSingleton(() -> unreadable).run(context -> assertThat(context).hasNotFailed());
     }
 
     @Test
@@ -142,6 +196,12 @@ class LockedAuditTest {
                 .run(context -> assertThat(context).getFailure().hasStackTraceContaining("cannot override"));
     }
 
+    private ApplicationContextRunner scheduling() {
+        return runner.withAllowCircularReferences(true).withBean(ScheduledAnnotationBeanPostProcessor.class)
+                .withPropertyValues("spring.aop.proxy-target-class=true")
+                .withConfiguration(AutoConfigurations.of(AopAutoConfiguration.class));
+    }
+
     private ApplicationContextRunner withSingleton(Supplier<Object> job) {
         return runner.withInitializer(context -> context.getBeanFactory().registerSingleton("job", job.get()));
     }
@@ -206,6 +266,92 @@ class LockedAuditTest {
         @LocksStock
         Mono<Void> run() {
             return Mono.empty();
+        }
+    }
+
+    @Retention(RetentionPolicy.RUNTIME)
+    @LocksOrders
+    @LocksStock
+    @interface LocksBoth {
+    }
+
+    static class TwiceInOneAnnotation {
+
+        @LocksBoth
+        Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+
+    interface StockJob {
+
+        @LocksStock
+        Mono<Boolean> run();
+    }
+
+    static class OfTwoInterfaces extends PlainJob implements StockJob {
+    }
+
+    static class OfClassAndInterface extends LockedJob implements StockJob {
+    }
+
+    static class Deciding extends OfTwoInterfaces {
+
+        @Override
+        @Locked(keys = {"'job'", "'stock'"})
+        public Mono<Boolean> run() {
+            return super.run();
+        }
+    }
+
+    @Scope(value = "prototype", proxyMode = ScopedProxyMode.INTERFACES)
+    static class ScopedDeciding extends Deciding {
+    }
+
+    static class Agreeing extends LockedJob implements AnnotatedJob {
+    }
+
+    static class ScheduledJob implements Job {
+
+        private final Sinks.One<Boolean> locked = Sinks.one();
+
+        @Override
+        @Locked("'job'")
+        @Scheduled(fixedRate = 1, timeUnit = TimeUnit.HOURS)
+        public Mono<Boolean> run() {
+            return RedisLock.current().hasElement().doOnNext(locked::tryEmitValue);
+        }
+
+        public Mono<Boolean> firstRun() {
+            return locked.asMono();
+        }
+    }
+
+    static class CircularScheduled extends ScheduledJob {
+
+        @Autowired
+        Job self;
+    }
+
+    static class LazilyCircular extends ScheduledJob {
+
+        @Autowired
+        @Lazy
+        Job self;
+    }
+
+    enum Missing { VALUE }
+
+    @Retention(RetentionPolicy.RUNTIME)
+    @interface OfAnotherLibrary {
+
+        Missing value();
+    }
+
+    static class Unreadable {
+
+        @OfAnotherLibrary(Missing.VALUE)
+        void run() {
         }
     }
 

@@ -23,6 +23,7 @@ import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.DeferredImportSelector;
 import org.springframework.context.annotation.Import;
 import org.springframework.core.type.AnnotationMetadata;
+import org.springframework.test.context.bean.override.convention.TestBean;
 import org.springframework.test.context.bean.override.mockito.MockitoBean;
 import org.springframework.test.context.bean.override.mockito.MockitoSpyBean;
 import org.springframework.test.util.AopTestUtils;
@@ -40,6 +41,17 @@ class MocksTest {
     private Client client;
     @MockitoSpyBean
     private Spied spied;
+    @TestBean
+    private Faked faked;
+
+    static Faked faked() {
+        return new Faked() {
+            @Override
+            public Mono<String> charge() {
+                return Mono.just("fake");
+            }
+        };
+    }
 
     @BeforeEach
     void anotherOwnerHoldsTheKey() {
@@ -53,6 +65,11 @@ class MocksTest {
 
         assertThat(replaced.charge().block(Await.PATIENCE)).isEqualTo("stubbed");
         assertThat(client.charge().block(Await.PATIENCE)).isEqualTo("stubbed");
+    }
+
+    @Test
+    void testBeanAnswersWithoutALock() {
+        assertThat(faked.charge().block(Await.PATIENCE)).isEqualTo("fake");
     }
 
     @Test
@@ -91,6 +108,9 @@ class MocksTest {
     static class Replaced extends Service {
     }
 
+    static class Faked extends Service {
+    }
+
     static class Spied extends Service {
     }
 
@@ -110,7 +130,7 @@ class MocksTest {
     }
 
     @Configuration(proxyBeanMethods = false)
-    @Import({Replaced.class, Spied.class, AopAutoConfiguration.class, Starter.class})
+    @Import({Replaced.class, Faked.class, Spied.class, AopAutoConfiguration.class, Starter.class})
     static class Application {
 
         @Bean

@@ -6,6 +6,7 @@ import java.lang.reflect.Proxy;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 import io.redislock.spring.boot.internal.advice.Proxies;
 import io.redislock.spring.boot.internal.locked.WrittenLocks.Refusal;
@@ -45,19 +46,23 @@ record ExposedBean(List<Object> layers) {
                 ? new Refusal(written, "the bean is behind a proxy or wrapper that does not lock the method",
                         "Put @Locked on the interface, or make the wrapped object a bean of its own and wrap that.")
                 : new Refusal(written, "Spring made no proxy of the bean: it was registered as a ready-made singleton, "
-                        + "was created early for a BeanPostProcessor, or is an aspect or other AOP infrastructure",
-                        "Define it as an ordinary bean, inject it into post-processors through an ObjectProvider, or "
-                                + "move the method to another bean."));
+                        + "was created early for a BeanPostProcessor, is an aspect or other AOP infrastructure, or is "
+                        + "in a parent or child context without auto-configuration",
+                        "Define it as an ordinary bean in a context with @EnableAutoConfiguration, inject it into "
+                                + "post-processors through an ObjectProvider, or move the method to another bean."));
     }
 
     private boolean isLocked(Method entry) {
-        return layers.stream().map(Proxies::configuration).filter(Objects::nonNull)
-                .anyMatch(proxy -> LockedChains.locks(proxy, entry) || leadsToAnotherBean(proxy));
+        return leadsToAnotherBean() || proxies().anyMatch(proxy -> LockedChains.locks(proxy, entry));
     }
 
     /** As a scoped proxy does. That bean is audited whenever it is created. */
-    private static boolean leadsToAnotherBean(AdvisedSupport proxy) {
-        return proxy.getTargetSource() instanceof AbstractBeanFactoryBasedTargetSource;
+    boolean leadsToAnotherBean() {
+        return proxies().anyMatch(proxy -> proxy.getTargetSource() instanceof AbstractBeanFactoryBasedTargetSource);
+    }
+
+    private Stream<AdvisedSupport> proxies() {
+        return layers.stream().map(Proxies::configuration).filter(Objects::nonNull);
     }
 
     private static boolean canOverride(Class<?> subclass, Method method) {

@@ -6,6 +6,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiConsumer;
 import java.util.stream.Stream;
 
 import io.redislock.reactor.ReactiveRedisLocks;
@@ -21,7 +22,14 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.AutowireCapableBeanFactory;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostProcessor;
+import org.springframework.context.ApplicationContext;
+import org.springframework.context.ApplicationListener;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.event.ContextRefreshedEvent;
 import org.springframework.core.Ordered;
+import org.springframework.core.annotation.MergedAnnotations;
+import org.springframework.scheduling.annotation.Scheduled;
+import org.springframework.scheduling.annotation.Schedules;
 
 /**
  * Fails the creation of a bean that would run a {@link Locked} method without its lock.
@@ -30,7 +38,9 @@ import org.springframework.core.Ordered;
  * creates the bare target of a proxy that exists already.
  */
 public final class LockedAudit implements SmartInstantiationAwareBeanPostProcessor, SmartInitializingSingleton,
-        AopInfrastructureBean, Ordered {
+        ApplicationListener<ContextRefreshedEvent>, AopInfrastructureBean, Ordered {
+
+    public static final String BEAN_NAME = "redisLockAudit";
 
     private final WrittenLocks written = new WrittenLocks();
     /** Beans in creation that have locked methods, in case a post-processor hides them in a wrapper. */
@@ -76,11 +86,29 @@ public final class LockedAudit implements SmartInstantiationAwareBeanPostProcess
     @Override
     public Object postProcessAfterInitialization(Object bean, String name) {
         Class<?> original = created.remove(name);
-        // With this suffix, Spring only initializes an object that is no bean, such as a test.
-        if (!exposedEarly.remove(name) && !name.endsWith(AutowireCapableBeanFactory.ORIGINAL_INSTANCE_SUFFIX)) {
+        if (exposedEarly.remove(name)) {
+            refuseScheduled(name, bean);
+        } else if (!name.endsWith(AutowireCapableBeanFactory.ORIGINAL_INSTANCE_SUFFIX)) { // no bean, such as a test
             audit(name, bean, original);
         }
         return bean;
+    }
+
+    /** The post-processor of {@link Scheduled} gets the bare object too, and would call that. */
+    private void refuseScheduled(String name, Object bare) {
+        if (!enabled) {
+            return;
+        }
+        Class<?> type = bare.getClass();
+        for (Method locked : written.in(type).methods()) {
+            if (Methods.of(type).stream().filter(method -> Methods.areSame(method, locked, type))
+                    .map(MergedAnnotations::from)
+                    .anyMatch(found -> found.isPresent(Scheduled.class) || found.isPresent(Schedules.class))) {
+                refuseUnlessMock(name, new ExposedBean(List.of(bare)), new Refusal(locked,
+                        "the bean is in a circular reference, so @Scheduled would call it without its proxy",
+                        "Add @Lazy where the bean is injected, or move the method to another bean."));
+            }
+        }
     }
 
     /** Also reaches the singletons that no post-processor has seen: the ready-made ones and the early ones. */
@@ -89,29 +117,45 @@ public final class LockedAudit implements SmartInstantiationAwareBeanPostProcess
         if (!enabled) {
             return;
         }
-        for (String name : beans.getSingletonNames()) {
-            Object bean = beans.getSingleton(name);
-            if (bean != null) {
-                auditFinished(name, bean);
-            }
-            if (bean instanceof FactoryBean<?> factory && hasLockedProduct(name) && factory.isSingleton()) {
-                auditFinished(name, beans.getBean(name));
-            }
-        }
+        forEachSingleton(beans, this::auditFinished);
         started = true;
         passed.forEach(this::requireLocksBean);
         passed.clear();
     }
 
-    private boolean hasLockedProduct(String name) {
-        Class<?> product = beans.getType(name, false);
+    /** Post-processors serve one context. This reaches the parents and children that have no audit of their own. */
+    @Override
+    public void onApplicationEvent(ContextRefreshedEvent event) {
+        for (ApplicationContext next = event.getApplicationContext(); next != null; next = next.getParent()) {
+            if (enabled && next instanceof ConfigurableApplicationContext other && other.isActive()
+                    && !other.containsLocalBean(BEAN_NAME)) {
+                forEachSingleton(other.getBeanFactory(), (name, bean) -> audit(name, bean, null));
+            }
+        }
+    }
+
+    private void forEachSingleton(ConfigurableListableBeanFactory owner, BiConsumer<String, Object> action) {
+        for (String name : owner.getSingletonNames()) {
+            Object bean = owner.getSingleton(name);
+            if (bean != null) {
+                action.accept(name, bean);
+            }
+            if (bean instanceof FactoryBean<?> factory && hasLocks(owner.getType(name, false))
+                    && factory.isSingleton()) {
+                action.accept(name, owner.getBean(name));
+            }
+        }
+    }
+
+    private boolean hasLocks(@Nullable Class<?> product) {
         return product != null && !written.in(product).isEmpty();
     }
 
     /** A wrapper that has hidden a bean since it passed is taken to call the proxy that it was given. */
     private void auditFinished(String name, Object bean) {
         Passed before = passed.get(name);
-        if (before == null || new ExposedBean(Proxies.layers(bean)).target() == before.bean().target()) {
+        if (before == null ? !Mocks.mayBeFake(beans, name)
+                : new ExposedBean(Proxies.layers(bean)).target() == before.bean().target()) {
             audit(name, bean, null);
         }
     }
@@ -127,7 +171,10 @@ public final class LockedAudit implements SmartInstantiationAwareBeanPostProcess
             return;
         }
         ExposedBean exposed = new ExposedBean(layers);
-        Optional<Refusal> refusal = types.stream().flatMap(type -> refusal(exposed, type).stream()).findFirst();
+        // An interface proxy does not show the override that settles a conflict, so only the innermost type can tell.
+        Optional<Refusal> refusal = types.stream().flatMap(type -> refusal(exposed, type).stream()).findFirst()
+                .or(() -> exposed.leadsToAnotherBean() ? Optional.empty()
+                        : written.conflictIn(types.get(types.size() - 1)));
         if (refusal.isPresent()) {
             refuseUnlessMock(name, exposed, refusal.get());
             return;

@@ -2,16 +2,25 @@ package io.redislock.spring.boot.internal.locked;
 
 import java.lang.reflect.Method;
 
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.util.ClassUtils;
 
-/** Recognizes the mocks and spies of Mockito and MockK, without depending on either. */
+/** Recognizes the mocks and spies of Mockito and MockK and the fakes of spring-test, without depending on them. */
 final class Mocks {
+
+    private static final String OVERRIDES =
+            "org.springframework.test.context.bean.override.internalBeanOverrideRegistry";
 
     private Mocks() {
     }
 
     static boolean isMock(Object bean) {
         return isOfMockito(bean) || isOfMockK(bean);
+    }
+
+    /** {@code @TestBean} leaves no mark on its fake, which it registers ready-made beside the bean's definition. */
+    static boolean mayBeFake(ConfigurableListableBeanFactory beans, String name) {
+        return beans.containsLocalBean(OVERRIDES) && beans.containsBeanDefinition(name);
     }
 
     private static boolean isOfMockito(Object bean) {

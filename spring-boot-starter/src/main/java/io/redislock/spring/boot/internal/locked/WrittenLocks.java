@@ -4,9 +4,9 @@ import java.io.IOException;
 import java.lang.reflect.AnnotatedElement;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
-import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 
 import io.redislock.spring.boot.Locked;
@@ -44,6 +44,20 @@ final class WrittenLocks {
         return classes.computeIfAbsent(type, WrittenLocks::read);
     }
 
+    /** Of unrelated supertypes none is the most specific, and the callers of each rely on its lock. */
+    Optional<Refusal> conflictIn(Class<?> type) {
+        List<Method> all = in(type).methods();
+        List<Method> deciding = all.stream().filter(method -> all.stream().noneMatch(other -> !other.equals(method)
+                && Methods.areSame(other, method, type)
+                && method.getDeclaringClass().isAssignableFrom(other.getDeclaringClass()))).toList();
+        return deciding.stream().flatMap(method -> deciding.stream()
+                .filter(other -> !other.equals(method) && Methods.areSame(other, method, type)
+                        && !locks(other).equals(locks(method)))
+                .map(other -> new Refusal(method,
+                        ClassUtils.getQualifiedMethodName(other) + " has a different lock for the same method",
+                        "Override the method with one @Locked, and list all keys in its attribute keys."))).findFirst();
+    }
+
     private static Found read(Class<?> type) {
         Found found = new Found(new ArrayList<>(), new ArrayList<>());
         for (Class<?> next : Methods.hierarchy(type)) {
@@ -55,13 +69,13 @@ final class WrittenLocks {
     }
 
     private static void readDeclared(Class<?> type, Found found) {
-        if (count(type) > 0) {
-            found.mistakes().add(new Refusal(type.getName(), "it is on the class, where it locks nothing",
-                    "Move the annotation to each method that needs the lock."));
-        }
         try {
+            if (!locks(type).isEmpty()) {
+                found.mistakes().add(new Refusal(type.getName(), "it is on the class, where it locks nothing",
+                        "Move the annotation to each method that needs the lock."));
+            }
             for (Method method : type.getDeclaredMethods()) {
-                long count = count(method);
+                int count = locks(method).size();
                 if (count == 0 || Methods.isGenerated(method)) {
                     continue;
                 }
@@ -78,18 +92,18 @@ final class WrittenLocks {
         }
     }
 
-    /** How many different locks the annotations of an element ask for. */
-    private static long count(AnnotatedElement element) {
-        return Arrays.stream(element.getDeclaredAnnotations())
-                .map(written -> MergedAnnotations.from(written).get(Locked.class))
-                .filter(MergedAnnotation::isPresent).map(MergedAnnotation::synthesize).distinct().count();
+    /** The different locks that the annotations of an element ask for. */
+    private static List<Locked> locks(AnnotatedElement element) {
+        return MergedAnnotations.from(element.getDeclaredAnnotations()).stream(Locked.class)
+                .map(MergedAnnotation::synthesize).distinct().toList();
     }
 
     private static Iterable<MethodMetadata> inClassFile(Class<?> type) {
         try {
             return new SimpleMetadataReaderFactory(type.getClassLoader()).getMetadataReader(type.getName())
                     .getAnnotationMetadata().getAnnotatedMethods(Locked.class.getName());
-        } catch (IOException generated) { // so nobody has annotated it
+        } catch (IOException | IllegalArgumentException | TypeNotPresentException | LinkageError unreadable) {
+            // It was generated, or an annotation names a missing class, which Spring tolerates in any bean.
             return List.of();
         }
     }
