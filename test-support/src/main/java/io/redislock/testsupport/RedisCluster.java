@@ -247,8 +247,13 @@ public final class RedisCluster implements AutoCloseable {
 
     /** Moves slots of one master by atomic migration, and returns when all nodes know. All must answer. */
     public void migrateAtomically(SlotRange slots, EmbeddedRedis target) {
-        new SlotMigration(ownerOf(slots), target).startAtomic(slots);
+        beginAtomicMigration(slots, target);
         awaitOwner(slots, target);
+    }
+
+    /** Starts an atomic migration of slots of one master, and does not wait for its end. */
+    public void beginAtomicMigration(SlotRange slots, EmbeddedRedis target) {
+        new SlotMigration(ownerOf(slots), target).startAtomic(slots);
     }
 
     /** Moves slots of one master key by key, and returns when all nodes know. All must answer. */

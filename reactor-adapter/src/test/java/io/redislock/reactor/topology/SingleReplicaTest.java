@@ -64,7 +64,8 @@ class SingleReplicaTest {
         assertThat(unreplicated()).isEqualTo(2);
 
         replica.restart();
-        Await.until("it is back", () -> deployment.at(primary).info("replication").contains("state=online"));
+        Await.until("it is back",
+                () -> deployment.at(primary).info("replication").matches("(?s).*state=online,offset=[1-9].*"));
         replica.pause();
         assertReplicaIsAwaited();
         replica.kill();

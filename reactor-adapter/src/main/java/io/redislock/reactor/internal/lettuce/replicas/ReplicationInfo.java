@@ -1,32 +1,71 @@
 package io.redislock.reactor.internal.lettuce.replicas;
 
 import io.redislock.reactor.internal.store.StoreFailure;
+import java.time.Duration;
+import java.util.List;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
-/** Reads the reply to INFO replication. */
+/** Reads what one reply to INFO says about replicas. */
 final class ReplicationInfo {
 
     private static final Pattern CONNECTED = Pattern.compile("(?m)^connected_slaves:(\\d{1,9})$");
+    private static final Pattern LISTED = Pattern.compile("(?m)^slave\\d+:");
     private static final Pattern SYNCING = Pattern.compile("(?m)^slave\\d+:.*\\bstate="
             + "(wait_bgsave|send_bulk|send_bulk_and_stream|bg_transfer|rdb_transmitted)\\b");
+    private static final Pattern AT_ZERO =
+            Pattern.compile("(?m)^slave\\d+:(.*),state=online,offset=0,lag=(\\d{1,9})\\b");
+    private static final Pattern PRIMARY_PAST_ZERO = Pattern.compile("(?m)^master_repl_offset:[1-9]");
+
+    /**
+     * A replica that is online and has acknowledged nothing.
+     *
+     * @param silence the longest that the primary may have heard nothing from it
+     */
+    record Unproven(String address, Duration silence) {
+    }
 
     private ReplicationInfo() {
     }
 
     /**
-     * The connected replicas, less those that are known to await their snapshot, which WAIT never counts.
+     * The connected replicas, less what WAIT never counts: those that await their snapshot, and migration links.
      *
      * @throws StoreFailure if the reply does not tell
      */
     static int connectedReplicas(String info) {
-        Matcher connected = CONNECTED.matcher(info);
-        int count = connected.find()
-                ? Integer.parseInt(connected.group(1)) - (int) SYNCING.matcher(info).results().count() : -1;
+        int count = connected(info) - count(SYNCING, info) - (canHaveMigrationLinks(info) ? unlisted(info) : 0);
         if (count < 0) {
             throw StoreFailure.outcomeUnknown("INFO replication does not report the number of replicas, which "
                     + "connectedReplicas() needs: use replicas(n)", null);
         }
         return count;
+    }
+
+    /** How many connections count as replicas without a line of their own: migration links, or hidden replicas. */
+    static int unlisted(String info) {
+        return Math.max(0, connected(info) - count(LISTED, info));
+    }
+
+    /** Empty if the primary reports no offset of its own. Redis Software shows zero for it and for healthy replicas. */
+    static List<Unproven> unproven(String info) {
+        return !PRIMARY_PAST_ZERO.matcher(info).find() ? List.of() : AT_ZERO.matcher(info).results()
+                // The lag is a difference of whole seconds.
+                .map(line -> new Unproven(line.group(1), Duration.ofSeconds(Long.parseLong(line.group(2)) + 1)))
+                .toList();
+    }
+
+    /** Only a Cluster node of Redis 8.4 or later has them. Both signs are outside the replication section. */
+    private static boolean canHaveMigrationLinks(String info) {
+        return info.contains("\ncluster_enabled:1") && info.contains("\nmem_cluster_slot_migration_output_buffer:");
+    }
+
+    private static int connected(String info) {
+        Matcher connected = CONNECTED.matcher(info);
+        return connected.find() ? Integer.parseInt(connected.group(1)) : -1;
+    }
+
+    private static int count(Pattern line, String info) {
+        return (int) line.matcher(info).results().count();
     }
 }

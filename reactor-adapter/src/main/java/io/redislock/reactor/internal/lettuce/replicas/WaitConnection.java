@@ -45,6 +45,7 @@ final class WaitConnection implements RedisConnectionStateListener {
     private final StatefulRedisConnection<String, String> connection;
     private final RequiredReplicas replicas;
     private final Duration patience;
+    private final ReplicaCensus census = new ReplicaCensus();
     private final AtomicBoolean open = new AtomicBoolean(true);
     private final @Nullable LoopWatch watch;
     /** Ends the wait for the present batch early, when its reply cannot be read. */
@@ -103,15 +104,19 @@ final class WaitConnection implements RedisConnectionStateListener {
         int asked = required;
         Mono<Long> acknowledged = add(batch, CommandType.WAIT, integer(), args().add(asked).add(time.toMillis()))
                 .onErrorMap(RedisCommandExecutionException.class, error -> refused("WAIT", error));
-        Mono<Integer> counted = replicas.connected() ? addInfo(batch) : Mono.just(asked);
-        return acknowledged.flatMap(count -> counted.map(now -> new Count(count, now, now != asked)));
+        if (!replicas.connected()) {
+            return acknowledged.map(count -> new Count(count, asked, false));
+        }
+        Mono<String> info = addInfo(batch);
+        return acknowledged.flatMap(count -> info
+                .map(reply -> census.count(reply, count < asked ? time : Duration.ZERO))
+                .doOnNext(now -> required = now)
+                .map(now -> new Count(count, now, now != asked)));
     }
 
-    private Mono<Integer> addInfo(List<RedisCommand<String, String, ?>> batch) {
-        return add(batch, CommandType.INFO, new StatusOutput<>(StringCodec.UTF8), args().add("replication"))
-                .onErrorMap(RedisCommandExecutionException.class, error -> refused("INFO", error))
-                .map(ReplicationInfo::connectedReplicas)
-                .doOnNext(count -> required = count);
+    private Mono<String> addInfo(List<RedisCommand<String, String, ?>> batch) {
+        return add(batch, CommandType.INFO, new StatusOutput<>(StringCodec.UTF8), args().addValues(census.sections()))
+                .onErrorMap(RedisCommandExecutionException.class, error -> refused("INFO", error));
     }
 
     private Throwable refused(String command, RedisCommandExecutionException error) {

@@ -1,0 +1,206 @@
+package io.redislock.reactor.topology;
+
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.cluster.SlotHash;
+import io.lettuce.core.protocol.CommandType;
+import io.redislock.LockOptions;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.LocksFixture;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.RedisCluster;
+import io.redislock.testsupport.SlotRange;
+import java.time.Duration;
+import java.util.List;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+import reactor.core.publisher.Flux;
+
+import static io.redislock.reactor.topology.Replicas.awaitFailure;
+import static io.redislock.reactor.topology.Replicas.freshKey;
+import static io.redislock.reactor.topology.Replicas.get;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+/** Which connections of a primary {@link LockOptions#connectedReplicas()} waits for, during resyncs and migrations. */
+class ConnectedReplicasTest {
+
+    private static final LockOptions CONNECTED = LocksFixture.PATIENT.connectedReplicas();
+    private static final Duration BRIEFLY = Duration.ofMillis(400);
+    /** Long enough for a loading replica to be recognized by its keep-alives. */
+    private static final Duration AT_LENGTH = Duration.ofMillis(1600);
+    /** Puts all locks into one slot. */
+    private static final String TAG = "{b}";
+    private static final String SLOW_LOAD = "key-load-delay 200000";
+    /** Keep-alives follow every 2 MB by default, which a small snapshot never reaches. */
+    private static final String KEEP_ALIVES = "loading-process-events-interval-bytes 1024";
+
+    @RegisterExtension
+    final Deployment deployment = new Deployment();
+
+    @ParameterizedTest
+    @CsvSource({"0,yes", "1,yes", "1,no"})
+    void leasesSurviveWhileANewReplicaLoads(int healthy, String diskless) {
+        EmbeddedRedis primary = primary("repl-diskless-sync " + diskless);
+        List<EmbeddedRedis> others = IntStream.range(0, healthy).mapToObj(i -> syncedReplica(primary)).toList();
+        ReactiveRedisLocks locks = locks(primary);
+        List<RedisLock> held = hold(locks);
+
+        awaitListed(primary, follow(primary, SLOW_LOAD), "offset=0,");
+
+        assertLocksWork(locks, held);
+        assertFails(locks, CONNECTED.replicas(healthy + 1).commandTimeout(BRIEFLY), healthy, healthy + 1);
+        for (EmbeddedRedis other : others) {
+            other.pause();
+            assertFails(locks, CONNECTED.commandTimeout(BRIEFLY), 0, 1);
+        }
+    }
+
+    @Test
+    void replicaThatLoadedBeforeTheFirstCallCountsOnceItHasFinished() {
+        EmbeddedRedis primary = primary();
+        EmbeddedRedis replica = follow(primary, SLOW_LOAD, KEEP_ALIVES);
+        awaitListed(primary, replica, "offset=0,");
+        ReactiveRedisLocks locks = locks(primary);
+
+        assertLocksWork(locks, hold(locks));
+        assertThat(deployment.at(replica).info("persistence")).contains("\nloading:1");
+
+        deployment.at(replica).configSet("key-load-delay", "0");
+        awaitListed(primary, replica, "offset=[1-9]");
+        replica.pause();
+        assertFails(locks, CONNECTED.commandTimeout(BRIEFLY), 0, 1);
+    }
+
+    @Test
+    void leasesSurviveTheFullResyncOfAKnownReplica() {
+        EmbeddedRedis primary = primary();
+        EmbeddedRedis replica = syncedReplica(primary);
+        ReactiveRedisLocks locks = locks(primary);
+        List<RedisLock> held = hold(locks);
+
+        deployment.at(replica).replicaofNoOne();
+        deployment.run(replica, CommandType.CONFIG, "SET " + SLOW_LOAD);
+        deployment.at(replica).replicaof(primary.host(), primary.port());
+        awaitListed(primary, replica, "offset=0,");
+
+        assertLocksWork(locks, held);
+    }
+
+    /** The primary lists it with offset 0, like one that loads. */
+    @Test
+    void replicaThatFrozeBeforeTheFirstWriteCounts() {
+        EmbeddedRedis primary = primary();
+        EmbeddedRedis replica = syncedReplica(primary);
+        ReactiveRedisLocks locks = locks(primary);
+
+        replica.pause();
+
+        assertFails(locks, CONNECTED.commandTimeout(AT_LENGTH), 0, 1);
+        awaitListed(primary, replica, "offset=0,");
+    }
+
+    /** It stays in touch without making progress, like one that loads. */
+    @Test
+    void laggingReplicaCounts() {
+        EmbeddedRedis primary = primary();
+        EmbeddedRedis replica = syncedReplica(primary);
+        ReactiveRedisLocks locks = locks(primary);
+        deployment.at(primary).set("first", "write");
+        awaitListed(primary, replica, "offset=[1-9]");
+
+        deployment.run(replica, CommandType.CLIENT, "PAUSE 600000 WRITE");
+
+        assertFails(locks, CONNECTED.commandTimeout(AT_LENGTH), 0, 1);
+        deployment.run(replica, CommandType.CLIENT, "UNPAUSE");
+        assertLocksWork(locks, hold(locks));
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 1})
+    @Tag("thorough")
+    void leasesSurviveTheMigrationOfAnotherSlot(int replicas) {
+        RedisCluster cluster = deployment.own(RedisCluster.start(2, 0));
+        assumeTrue(cluster.canMigrateAtomically(), "needs Redis 8.4 or Valkey 9");
+        EmbeddedRedis source = cluster.masterOf(TAG);
+        EmbeddedRedis target = Deployment.otherMaster(cluster, TAG);
+        List<EmbeddedRedis> followers = IntStream.range(0, replicas).mapToObj(i -> cluster.addReplica(source)).toList();
+        fill(source, "{f}", 100);
+        followers.forEach(replica -> awaitListed(source, replica, "offset=[1-9]"));
+        ReactiveRedisLocks locks = deployment.locks(cluster);
+        List<RedisLock> held = hold(locks);
+        List<SlotRange> slots = cluster.slotsOf(source);
+
+        deployment.at(source).configSet("rdb-key-save-delay", "100000");
+        deployment.at(source).configResetstat();
+        cluster.beginAtomicMigration(new SlotRange(SlotHash.getSlot("f"), SlotHash.getSlot("f")), target);
+        Await.until("the slot is being sent", () -> !deployment.at(source).info("stats").contains("total_forks:0"));
+        target.pause(); // or a slow test would see the migration end
+
+        assertLocksWork(locks, held);
+        for (EmbeddedRedis replica : followers) {
+            replica.pause();
+            assertFails(locks, CONNECTED.commandTimeout(BRIEFLY), 0, 1);
+        }
+        assertThat(cluster.slotsOf(source)).isEqualTo(slots);
+    }
+
+    /** Has a snapshot that takes minutes to load slowly, and no pings that would move its offset. */
+    private EmbeddedRedis primary(String... config) {
+        EmbeddedRedis primary = deployment.own(EmbeddedRedis.start(config));
+        deployment.run(primary, CommandType.CONFIG,
+                "SET repl-diskless-sync-delay 0 rdbcompression no repl-ping-replica-period 600");
+        fill(primary, "data", 600);
+        return primary;
+    }
+
+    private void fill(EmbeddedRedis server, String prefix, int keys) {
+        deployment.at(server).mset(IntStream.range(0, keys).boxed()
+                .collect(Collectors.toMap(i -> prefix + i, i -> "x".repeat(1024))));
+    }
+
+    private EmbeddedRedis follow(EmbeddedRedis primary, String... config) {
+        EmbeddedRedis replica = deployment.own(EmbeddedRedis.start(config));
+        deployment.at(replica).replicaof(primary.host(), primary.port());
+        return replica;
+    }
+
+    private EmbeddedRedis syncedReplica(EmbeddedRedis primary) {
+        EmbeddedRedis replica = follow(primary);
+        Await.until("it has loaded", () -> deployment.at(replica).info("replication").contains("link_status:up"));
+        awaitListed(primary, replica, "");
+        return replica;
+    }
+
+    private void awaitListed(EmbeddedRedis primary, EmbeddedRedis replica, String offset) {
+        Pattern line = Pattern.compile("port=" + replica.port() + ",state=online," + offset);
+        Await.until("the primary lists " + line, () -> line.matcher(deployment.at(primary).info("replication")).find());
+    }
+
+    private ReactiveRedisLocks locks(EmbeddedRedis primary) {
+        return deployment.locks(RedisURI.create(primary.uri()));
+    }
+
+    private static List<RedisLock> hold(ReactiveRedisLocks locks) {
+        return get(Flux.range(0, 20).flatMap(i -> locks.acquireOrFail(TAG + freshKey(), CONNECTED)).collectList());
+    }
+
+    private static void assertLocksWork(ReactiveRedisLocks locks, List<RedisLock> held) {
+        assertThat(get(Flux.fromIterable(held).flatMap(lock -> lock.extend(CONNECTED.expiry())).collectList()))
+                .hasSize(20).containsOnly(true);
+        assertThat(hold(locks)).hasSize(20);
+    }
+
+    private static void assertFails(ReactiveRedisLocks locks, LockOptions options, int acknowledged, int required) {
+        awaitFailure("only " + acknowledged + " of " + required + " replicas",
+                () -> locks.acquire(TAG + freshKey(), options));
+    }
+}
