@@ -26,10 +26,10 @@ public final class LockUnavailableException extends RedisLockException {
     }
 
     /**
-     * {@return whether the command may have run on the server: it was sent and its reply is missing, or it was sent
-     * twice} If false, it certainly had no effect. A key that an acquisition may have taken is released in the
-     * background. A key that a {@code take} may have taken is released only if a late reply confirms it, because its
-     * value is the caller's and may be shared.
+     * {@return whether the command may have run on the server: its reply is missing, it was sent twice, or the
+     * error does not rule that out, like a proxy's timeout} If false, it certainly had no effect. A key that an
+     * acquisition may have taken is released in the background. A key that a {@code take} may have taken is released
+     * only if a late reply confirms it, because its value is the caller's and may be shared.
      */
     public boolean outcomeUnknown() {
         return outcomeUnknown;

@@ -124,7 +124,7 @@ final class LowLevelOperations {
 
     private static boolean taken(LockKey key, Answer<TakeReply> answer) {
         if (answer.reply() == TakeReply.BUSY_WITH_EQUAL_VALUE && answer.resent()) {
-            throw Unavailable.unavailable(key, "the command was sent again after a reconnect and found an equal value, "
+            throw Unavailable.unavailable(key, "the command was sent again after a failure and found an equal value, "
                     + "which its first copy may have set, or another caller", true);
         }
         return answer.reply() == TakeReply.TAKEN;
@@ -161,7 +161,7 @@ final class LowLevelOperations {
 
     private static boolean released(LockKey key, Answer<OwnedReply> answer) {
         if (answer.reply() != OwnedReply.DONE && answer.resent()) {
-            throw Unavailable.unavailable(key, "the release was sent again after a reconnect and did not find its key, "
+            throw Unavailable.unavailable(key, "the release was sent again after a failure and did not find its key, "
                     + "which its first copy may have deleted", true);
         }
         return answer.reply() == OwnedReply.DONE;

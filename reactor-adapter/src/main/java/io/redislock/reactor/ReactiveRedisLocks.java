@@ -152,7 +152,7 @@ public interface ReactiveRedisLocks {
      * <p>Emits true when taken, false when the key holds any value, an equal one included. Fails with
      * {@link io.redislock.LockUnavailableException} when Redis did not answer or answered with an error. It fails as
      * well, with {@link io.redislock.LockUnavailableException#outcomeUnknown()}, when the command was sent again after
-     * a reconnect and found an equal value, which its own first copy may have set, or another caller.
+     * a failure and found an equal value, which its own first copy may have set, or another caller.
      *
      * <p>Cancelling does not stop a command that was sent. If its reply says that it took the key, however late, the
      * key is released again. Without a reply the key is left to its expiry: other callers may use the same value, and a
@@ -171,7 +171,7 @@ public interface ReactiveRedisLocks {
      *
      * <p>Emits true when deleted, false when the key was absent or held another value. Fails with
      * {@link io.redislock.LockUnavailableException} when Redis did not answer or answered with an error, and when the
-     * command was sent again after a reconnect and did not find the value: its first copy may have deleted the key.
+     * command was sent again after a failure and did not find the value: its first copy may have deleted the key.
      * Cancelling does not stop the release. As the clean-up of {@code usingWhen} it needs an {@code onErrorReturn}: an
      * error there replaces the result of the work.
      *

@@ -16,6 +16,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import org.reactivestreams.Publisher;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Schedulers;
@@ -177,6 +178,16 @@ public final class FaultProxy implements AutoCloseable {
     /** As {@link #cutOnNextReply} for one chunk, of which the client still gets this many bytes. */
     public void cutInNextReply(int bytes) {
         faults.loseReplyAfter(bytes);
+    }
+
+    /**
+     * Answers some commands with an error, as a proxy does that has trouble with its server.
+     *
+     * @param passOn whether the server runs the command all the same
+     * @param command is asked once for each command, with its words separated by spaces, on any of the proxy's threads
+     */
+    public void answerWithError(String error, boolean passOn, Predicate<String> command) {
+        faults.errorReplies(new ErrorReplies.Order(error, passOn, command));
     }
 
     /** Whether a connection has lost a reply by {@link #cutOnNextReply}, and is to lose more before it is cut. */

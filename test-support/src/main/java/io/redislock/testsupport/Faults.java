@@ -15,6 +15,7 @@ final class Faults {
     private volatile Duration requestDelay = Duration.ZERO;
     private volatile Duration replyDelay = Duration.ZERO;
     private final AtomicReference<@Nullable LostReplies> lostReplies = new AtomicReference<>();
+    private volatile ErrorReplies.@Nullable Order errorReplies;
 
     boolean refusing() {
         return refusing;
@@ -54,6 +55,14 @@ final class Faults {
 
     void replyDelay(Duration delay) {
         replyDelay = notNegative(delay);
+    }
+
+    ErrorReplies.@Nullable Order errorReplies() {
+        return errorReplies;
+    }
+
+    void errorReplies(ErrorReplies.Order order) {
+        errorReplies = order;
     }
 
     void loseReplies(int replies) {
@@ -99,6 +108,7 @@ final class Faults {
         requestDelay = Duration.ZERO;
         replyDelay = Duration.ZERO;
         lostReplies.set(null);
+        errorReplies = null;
     }
 
     private static Duration notNegative(Duration delay) {

@@ -5,6 +5,7 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Collectors;
@@ -69,15 +70,21 @@ public final class RedisProxy implements AutoCloseable {
 
     /** Twemproxy, which speaks RESP2 and hangs up on a command that it does not know. */
     public static RedisProxy nutcracker(RedisServer server) {
+        return nutcracker(server, Duration.ofMinutes(10));
+    }
+
+    /** @param timeout after which it answers with an error, and closes its connection to the server */
+    public static RedisProxy nutcracker(RedisServer server, Duration timeout) {
         int port = FreePort.find();
         int statistics = FreePort.find();
         String config = """
                 locks:
                   listen: %s:%s
                   redis: true
+                  timeout: %s
                   servers:
                     - %s:%s:1
-                """.formatted(HOST, port, server.host(), server.port());
+                """.formatted(HOST, port, timeout.toMillis(), server.host(), server.port());
         return new RedisProxy(List.of(port, statistics), config, "nutcracker", "-c", "config", "-o", "log", "-p", "pid",
                 "-a", HOST, "-s", Integer.toString(statistics));
     }

@@ -29,6 +29,7 @@ final class Relay {
     private final EventLoop loop;
     private final Lane requests;
     private final Lane replies;
+    private final ErrorReplies errors = new ErrorReplies();
 
     private @Nullable Channel upstream;
     private boolean upstreamGone;
@@ -70,7 +71,7 @@ final class Relay {
     }
 
     private void onRequest(ByteBuf bytes) {
-        requests.arrived(bytes);
+        requests.arrived(errors.requests(bytes, faults.errorReplies()));
         if (orphanFor != null) {
             // Not at once: the rest of a long command may follow in this turn of the event loop.
             loop.execute(this::orphan);
@@ -112,7 +113,7 @@ final class Relay {
         } else if (clientGone) {
             bytes.release();
         } else {
-            replies.arrived(bytes);
+            replies.arrived(errors.replies(bytes));
         }
     }
 

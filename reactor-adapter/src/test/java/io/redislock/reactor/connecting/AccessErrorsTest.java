@@ -36,6 +36,7 @@ class AccessErrorsTest {
             "user noevalsha on >secret ~* +@all -evalsha",
             "user noeval on >secret ~* +@all -eval",
             "user noset on >secret ~* +@all -set",
+            "user nopttl on >secret ~* +@all -pttl",
             "user nodel on >secret ~* +@all -@write +set");
 
     private final String key = FIXTURE.freshKey();
@@ -68,6 +69,15 @@ class AccessErrorsTest {
                 .hasMessageContaining("NOPERM")
                 .hasMessageContaining("ACL SETUSER");
         assertThat(FIXTURE.exists(key)).isFalse();
+    }
+
+    @Test
+    void lockIsReleasedWhenItsScriptIsDeniedACommandAfterTakingIt() {
+        assertThatThrownBy(() -> as("nopttl").acquire(key, PERSISTENT).block(Await.PATIENCE))
+                .isInstanceOfSatisfying(LockUnavailableException.class,
+                        unavailable -> assertThat(unavailable.outcomeUnknown()).isTrue())
+                .hasMessageContaining("ACL SETUSER");
+        Await.until("the key is released", () -> !FIXTURE.exists(key));
     }
 
     @ParameterizedTest

@@ -12,17 +12,26 @@ import io.lettuce.core.RedisURI;
 import io.lettuce.core.protocol.ProtocolVersion;
 import io.lettuce.core.pubsub.StatefulRedisPubSubConnection;
 import io.redislock.LockOptions;
+import io.redislock.LockUnavailableException;
+import io.redislock.internal.protocol.LockScript;
+import io.redislock.reactor.FencedWrites;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.RedisNode;
 import io.redislock.testsupport.RedisProxy;
 import io.redislock.testsupport.ReplicatedRedis;
+import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
 
 /** Imitations of what managed services and proxies restrict, according to their documentation. */
 class ManagedServicesTest {
@@ -129,25 +138,54 @@ class ManagedServicesTest {
         private RedisClient client;
 
         @Override
-        @SuppressWarnings("deprecation") // the successor of setLibraryName needs Lettuce 7
         Service start() {
             assumeTrue(RedisProxy.isExpected("nutcracker"), "nutcracker is not installed");
             EmbeddedRedis server = deployment.own(EmbeddedRedis.start());
-            RedisURI uri = RedisURI.create(deployment.own(RedisProxy.nutcracker(server)).uri());
+            client = clientOf(RedisProxy.nutcracker(server));
+            return new Service(server, client);
+        }
+
+        @SuppressWarnings("deprecation") // the successor of setLibraryName needs Lettuce 7
+        private RedisClient clientOf(RedisProxy proxy) {
+            RedisURI uri = RedisURI.create(deployment.own(proxy).uri());
             uri.setLibraryName("");
             uri.setLibraryVersion("");
             ClientOptions.Builder options = ClientOptions.builder().protocolVersion(ProtocolVersion.RESP2);
             if (ClientOptions.class.getResource("MaintNotificationsConfig.class") != null) { // since Lettuce 7
                 options.maintNotificationsConfig(MaintNotificationsConfig.disabled());
             }
-            client = deployment.own(RedisClient.create(uri));
-            client.setOptions(options.build());
-            return new Service(server, client);
+            RedisClient made = deployment.own(RedisClient.create(uri));
+            made.setOptions(options.build());
+            return made;
         }
 
         @Override
         String mode() {
             return "polling";
+        }
+
+        /** The server runs the commands when it goes on, long after the proxy has answered them with an error. */
+        @Test
+        void timeoutOfTheProxyLeavesTheOutcomeUnknownAndNoLease() {
+            EmbeddedRedis server = deployment.own(EmbeddedRedis.start());
+            RedisClient impatient = clientOf(RedisProxy.nutcracker(server, Duration.ofMillis(400)));
+            ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(impatient));
+            FencedWrites writes = FencedWrites.create(impatient);
+            deployment.own(() -> writes.close().block(Await.PATIENCE));
+            Stream.of(LockScript.values()).forEach(script -> deployment.at(server).scriptLoad(script.source()));
+            writes.set("data", "old", 1).retryWhen(LocksFixture.IF_UNAVAILABLE).block(Await.PATIENCE);
+            server.pause();
+
+            List<Boolean> unknown = Flux.<Mono<?>>just(locks.acquire("lock"), writes.set("data", "new", 2),
+                            locks.acquire("permit", LocksFixture.PATIENT.permits(2)))
+                    .flatMap(call -> call.thenReturn(false).onErrorResume(LockUnavailableException.class,
+                            failure -> Mono.just(failure.outcomeUnknown())))
+                    .collectList().block(Await.PATIENCE);
+            server.resume();
+
+            assertThat(unknown).containsExactly(true, true, true);
+            Await.until("the write has run", () -> "new".equals(deployment.at(server).get("data")));
+            Await.until("nothing is held", () -> deployment.at(server).exists("lock", "permit") == 0);
         }
 
         @Test

@@ -35,11 +35,17 @@ record Notifications(Connections connections) {
         if (pubSub == null || request == null) {
             return silently;
         }
-        // A proxy that inspects scripts may reject this one as a whole.
-        return new StoreCall<R, T>(connections, request, parser, timeout).onErrorResume(
-                error -> error instanceof StoreFailure failure && !failure.outcomeUnknown()
-                        && PubSub.isRefusal(failure.getCause()),
-                refusal -> silently.doOnNext(accepted -> pubSub.refused(refusal)));
+        return new StoreCall<R, T>(connections, request, parser, timeout)
+                .doOnNext(accepted -> pubSub.scriptAccepted())
+                .onErrorResume(StoreFailure.class, failure -> !pubSub.mayRejectScripts(failure.getCause())
+                        ? Mono.error(failure)
+                        : after(failure, silently).doOnNext(accepted -> pubSub.refused(failure)));
+    }
+
+    /** A second command for the same change. If the first may have run, it counts as a copy of that. */
+    private static <T> Mono<Answer<T>> after(StoreFailure first, Mono<Answer<T>> second) {
+        return !first.outcomeUnknown() ? second : second.map(Answer::asResent).onErrorMap(StoreFailure.class,
+                failure -> failure.outcomeUnknown() ? failure.ofPart(Answer::asResent) : first);
     }
 
     <T> Mono<Answer<T>> subscribingIfBusy(String key, Mono<Answer<T>> acquisition, Predicate<T> isBusy) {

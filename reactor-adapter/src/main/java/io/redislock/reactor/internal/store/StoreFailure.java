@@ -33,7 +33,7 @@ public final class StoreFailure extends RuntimeException {
         return new StoreFailure(message, cause, false, false, Mono.never(), Mono.empty(), false);
     }
 
-    /** The command may have run, and will not run later. */
+    /** The command may have run, and is over for the client. A copy left on an old socket may still run. */
     public static StoreFailure outcomeUnknown(String message, @Nullable Throwable cause) {
         return new StoreFailure(message, cause, false, true, Mono.empty(), Mono.empty(), false);
     }

@@ -14,13 +14,14 @@ import org.jspecify.annotations.Nullable;
  *   SET              PTTL        means
  *   nil, or ours     any but -2  acquired
  *   another value    any but -2  busy
+ *   another value    an error    unclear: the key is not watched, and its end is not known
  *   any              -2          deleted in between: busy, for no time
  * </pre>
  */
 final class AcquireOutput extends CommandOutput<String, String, Long> implements Inconclusive {
 
-    /** Stands for an error, so that the script is sent, which can read the value of a shared key. */
-    static final String SHARED = "The key has readers or permits";
+    /** Stands for an error, so that the script is sent, which can also read the value of a shared key. */
+    static final String UNCLEAR = "The key has readers or permits, or PTTL has failed";
 
     private static final long ACQUIRED = -3;
     private static final long NO_EXPIRY = -1;
@@ -51,7 +52,7 @@ final class AcquireOutput extends CommandOutput<String, String, Long> implements
 
     @Override
     public @Nullable String doubt() {
-        return shared ? SHARED : null;
+        return shared || !acquired && remaining.hasError() ? UNCLEAR : null;
     }
 
     @Override

@@ -73,12 +73,13 @@ public enum ConditionalDelete implements ProtocolKeyword {
             }
             StoreRequest<Long> script = script(LockScript.RELEASE, key(), new String[] {value});
             RedisError kind = RedisError.of(error);
-            if (refused.getType() == ConditionalDelete.this
-                    && (kind == RedisError.GENERIC || kind == RedisError.DENIED)) {
-                refused.sender().releaseByScript();
-                return script.command(listener);
+            if (refused.getType() != ConditionalDelete.this) {
+                return script.reworded(refused, error, listener);
             }
-            return script.reworded(refused, error, listener);
+            if (kind.rulesOutCommand()) {
+                refused.sender().releaseByScript();
+            }
+            return kind.rulesOutCommand() || kind == RedisError.OTHER ? script.command(listener) : null;
         }
     }
 

@@ -4,6 +4,7 @@ import io.lettuce.core.codec.Base16;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A script that also publishes a message when it answers 1, or a list that is marked as {@code freed}. A separate
@@ -28,6 +29,33 @@ public final class PublishingScript {
         String[] all = Arrays.copyOf(values, values.length + 2);
         all[values.length] = channel;
         all[values.length + 1] = message;
-        return new StoreRequest.Script<>(source, sha1, key, List.of(), all, output);
+        return new Repeated<>(new StoreRequest.Script<>(source, sha1, key, List.of(), all, output));
+    }
+
+    /** Is sent once more after an error that says nothing, so that the message is not lost to a passing fault. */
+    private static final class Repeated<R> extends StoreRequest<R> {
+
+        private final StoreRequest<R> script;
+        private volatile boolean repeated;
+
+        Repeated(StoreRequest<R> script) {
+            super(script.key());
+            this.script = script;
+        }
+
+        @Override
+        public StoreCommand<R> command(StoreCommand.Listener<R> listener) {
+            return script.command(listener);
+        }
+
+        @Override
+        public @Nullable StoreCommand<R> reworded(StoreCommand<R> refused, String error,
+                StoreCommand.Listener<R> listener) {
+            if (repeated || RedisError.of(error) != RedisError.OTHER) {
+                return script.reworded(refused, error, listener);
+            }
+            repeated = true;
+            return script.command(listener);
+        }
     }
 }

@@ -2,22 +2,29 @@ package io.redislock.reactor.internal.lettuce.command;
 
 import io.lettuce.core.RedisCommandExecutionException;
 import io.redislock.reactor.internal.store.Unavailable;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
-/** The kinds of Redis's error replies. Decisions are made on these, and only this class knows their wording. */
+/**
+ * The kinds of Redis's error replies. Decisions are made on these, and only this class knows their wording. A wording
+ * belongs here only if it is given instead of running the command, or before a script's first write.
+ */
 public enum RedisError {
 
+    /** A command or option that the server does not have. The first kind, because it may quote the arguments. */
+    UNSUPPORTED("(?i)^(ERR )?((unknown|unsupported) (sub)?command|syntax error|wrong number of arguments"
+            + "|command (\\S+ )?(is )?not (allowed|available|supported))"),
     /** Inside a script, Redis 6.2 and 7.0 say the second, and later versions the third. */
     DENIED("^NOPERM|The user executing the script|ACL failure in script"),
-    /** Not anchored, like the next two, because Redis 6.2 wraps the error of a command inside a script. */
+    /** Not anchored, like the next three, because Redis 6.2 wraps the error of a command inside a script. */
     WRONG_TYPE("WRONGTYPE"),
     /** WAIT has its own words for a server that is a replica, or becomes one. */
     READ_ONLY("READONLY |^UNBLOCKED .*instance state changed|^ERR WAIT cannot be used with (replica|slave)"),
     /** A server without its primary, its data, enough replicas, or its Cluster. */
     NOT_READY("MASTERDOWN |LOADING |NOREPLICAS |CLUSTERDOWN The cluster is down"),
     /** Out of memory, or unable to save to disk. */
-    FULL("^(OOM|MISCONF) "),
+    FULL("(^|: -)(OOM|MISCONF) "),
     /** Another client's script is running. */
     BUSY("^BUSY "),
     NO_SCRIPT("^NOSCRIPT"),
@@ -25,9 +32,13 @@ public enum RedisError {
     ASK("^ASK "),
     TRY_AGAIN("^TRYAGAIN"),
     SLOT_NOT_SERVED("^CLUSTERDOWN"),
-    /** An unknown command or option, for instance. */
-    GENERIC("^ERR"),
+    /** Further checks that come first: those of Redis, and those of our scripts. */
+    REJECTED("^(NOAUTH|CROSSSLOT) |^ERR (the last fencing token|this is the key of a fenced lock)"),
+    /** Says nothing about the command or the server. A proxy may have given up on a command that runs all the same. */
     OTHER("");
+
+    private static final Pattern SCRIPT_LINE = Pattern.compile("user_script:(\\d{1,9})");
+    private static final Pattern WRITE = Pattern.compile("call\\('(?!(GET|PTTL|EXISTS|TIME)')");
 
     private final Pattern wording;
 
@@ -45,6 +56,22 @@ public enum RedisError {
         return of(String.valueOf(failure.getMessage()));
     }
 
+    /**
+     * Whether the command may have had an effect despite this reply. Redis checks the permissions of a script's
+     * commands one by one, and does not undo the earlier ones.
+     *
+     * @param script the source of the script that was answered; empty for a plain command
+     */
+    static boolean leavesOutcomeUnknown(String reply, String script) {
+        RedisError kind = of(reply);
+        if (kind != DENIED) {
+            return kind == OTHER;
+        }
+        Matcher line = SCRIPT_LINE.matcher(reply);
+        return !line.find() ? !reply.startsWith("NOPERM")
+                : script.lines().limit(Math.max(0, Integer.parseInt(line.group(1)) - 1)).anyMatch(WRITE.asPredicate());
+    }
+
     /** The reply as the cause of a failure. */
     public static RedisCommandExecutionException asCause(String reply) {
         return of(reply) == DENIED ? new PermissionException(reply) : new RedisCommandExecutionException(reply);
@@ -53,6 +80,11 @@ public enum RedisError {
     /** An answer that another server may not give: this one accepts no writes now, whatever they are. */
     public boolean isRefusal() {
         return this == READ_ONLY || this == NOT_READY;
+    }
+
+    /** Whether the command is unknown or forbidden, so that asking again does not help. */
+    public boolean rulesOutCommand() {
+        return this == UNSUPPORTED || this == DENIED;
     }
 
     /** Whether the key's slot is elsewhere, or on its way. */

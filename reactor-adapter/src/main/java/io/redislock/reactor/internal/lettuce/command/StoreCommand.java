@@ -98,6 +98,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
     private volatile int sending;
     private boolean asksFirst;
     private boolean followsMove;
+    private String script = "";
     private volatile @Nullable StatusOutput<String, String> asking;
     private @Nullable Sender outbox;
     private @Nullable StoreCommand<?> second;
@@ -110,6 +111,12 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
         super(type, output);
         this.words = words;
         this.listener = listener;
+    }
+
+    /** It runs the script with this source. */
+    StoreCommand<R> running(String source) {
+        script = source;
+        return this;
     }
 
     /** Lets a node of a Cluster run this although the slot is still being moved to it. */
@@ -182,6 +189,11 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
             return getOutput().getError();
         }
         return getOutput() instanceof Inconclusive reply ? reply.doubt() : null;
+    }
+
+    /** Whether the reply is an error after which the command may have had an effect. */
+    public boolean isInDoubt() {
+        return getOutput().hasError() && RedisError.leavesOutcomeUnknown(getOutput().getError(), script);
     }
 
     /** Whether it only serves other commands, and so needs no span of its own. */

@@ -94,7 +94,7 @@ public abstract class StoreRequest<R> {
     /** A plain command, or EVALSHA. */
     public abstract StoreCommand<R> command(StoreCommand.Listener<R> listener);
 
-    /** The same in words that the server knows, after an error that says that it does not; else {@code null}. */
+    /** The same in words that the server may accept after this error; else {@code null}. */
     public @Nullable StoreCommand<R> reworded(StoreCommand<R> refused, String error,
             StoreCommand.Listener<R> listener) {
         return null;
@@ -166,7 +166,8 @@ public abstract class StoreRequest<R> {
         }
 
         private StoreCommand<R> command(CommandType type, String text, StoreCommand.Listener<R> listener) {
-            return new StoreCommand<>(type, output.create(), Words.ofScript(text, key(), companions, values), listener);
+            return new StoreCommand<>(type, output.create(), Words.ofScript(text, key(), companions, values), listener)
+                    .running(source);
         }
     }
 
@@ -224,19 +225,20 @@ public abstract class StoreRequest<R> {
         public @Nullable StoreCommand<Long> reworded(StoreCommand<Long> refused, String error,
                 StoreCommand.Listener<Long> listener) {
             Script<Long> script = Script.of(LockScript.ACQUIRE, key(), NONE, new String[] {token, expiryMillis});
-            if (error.equals(AcquireOutput.SHARED)) {
+            if (error.equals(AcquireOutput.UNCLEAR)) {
                 return script.command(listener);
             }
             RedisError kind = RedisError.of(error);
-            boolean unknown = kind == RedisError.GENERIC;
-            // A full server refuses SET even if the key exists. The script then says that it does.
-            if (refused.getType() != CommandType.SET || !unknown && kind != RedisError.FULL) {
+            if (refused.getType() != CommandType.SET) {
                 return script.reworded(refused, error, listener);
             }
-            if (unknown) {
+            if (kind == RedisError.UNSUPPORTED) {
                 refused.sender().acquireByScript();
             }
-            return script.command(listener);
+            // A full server refuses SET even if the key exists. The script then says that it does. And an error that
+            // we do not know may be this server's way to say that it lacks the options.
+            return kind == RedisError.UNSUPPORTED || kind == RedisError.FULL || kind == RedisError.OTHER
+                    ? script.command(listener) : null;
         }
     }
 }

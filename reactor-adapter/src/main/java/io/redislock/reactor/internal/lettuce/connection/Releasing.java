@@ -5,6 +5,8 @@ import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.reactor.internal.lettuce.command.ConditionalDelete;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
@@ -12,6 +14,8 @@ import reactor.core.publisher.Mono;
 
 /** How the locks on one connection are released: by the script, until a {@link ConditionalDelete} is known to work. */
 public final class Releasing {
+
+    private static final Duration TRY_AGAIN_AFTER = Duration.ofSeconds(1);
 
     private final PrimaryConnection server;
     private final AtomicBoolean tried = new AtomicBoolean();
@@ -31,11 +35,18 @@ public final class Releasing {
             if (tried.compareAndSet(false, true)) {
                 for (ConditionalDelete candidate : ConditionalDelete.values()) {
                     new StoreCall<>(server, candidate.trial(key), deleted -> deleted, timeout).contextWrite(caller)
-                            .subscribe(works -> delete = candidate, refused -> { });
+                            .subscribe(works -> delete = candidate, this::trialFailed);
                 }
             }
             return release;
         });
+    }
+
+    /** Only a refusal settles the matter. */
+    private void trialFailed(Throwable failure) {
+        if (failure instanceof StoreFailure store && store.outcomeUnknown()) {
+            Time.SYSTEM.schedule(() -> tried.set(delete != null), TRY_AGAIN_AFTER);
+        }
     }
 
     void byScript() {

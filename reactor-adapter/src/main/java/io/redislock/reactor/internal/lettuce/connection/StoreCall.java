@@ -35,7 +35,7 @@ import reactor.core.publisher.Sinks;
  * later has the reply, or reports that the command is over. The same happens when the client's own timeout comes first.
  *
  * <p>When the server does not know a command or a script, the call sends what it does know, unless the subscriber has
- * had its signal.
+ * had its signal. An error reply means that the command had no effect only if {@link RedisError} knows that.
  *
  * @param <R> what the client decodes
  * @param <T> what the parser makes of it
@@ -94,7 +94,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
         private @Nullable TraceContext trace;
         private volatile int phase = CREATED;
         private volatile @Nullable StoreCommand<R> command;
-        /** Whether an earlier EVALSHA of this call may have run, although the last answer was NOSCRIPT. */
+        /** Whether an earlier command of this call may have run, whatever the answer to the last one. */
         private volatile boolean earlierMayHaveRun;
         private volatile @Nullable Aftermath<T> aftermath;
         /** What the server has answered before the command was sent again. */
@@ -148,6 +148,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             String error = replied.whyNoAnswer();
             PrimaryConnection from = PrimaryConnection.of(replied);
             boolean resent = earlierMayHaveRun || replied.timesWritten() > 1;
+            boolean mayHaveRun = resent || replied.isInDoubt();
             if (error == null || !RedisError.of(error).isRefusal()) {
                 from.answered(replied);
             }
@@ -155,7 +156,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                     && sendsAgain(copy(replied), resent || replied.timesWritten() > 0, from::send)) {
                 return;
             }
-            if (error != null && phase == SENT && sendsAgainAfter(error, replied, resent)) {
+            if (error != null && phase == SENT && sendsAgainAfter(error, replied, mayHaveRun)) {
                 return;
             }
             T reply = null;
@@ -176,8 +177,9 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             if (error != null) {
                 RedisCommandExecutionException cause = RedisError.asCause(error);
                 String message = "Redis answered with an error: " + error + ErrorHint.forReply(error);
-                subscriber.onError(resent
-                        ? StoreFailure.outcomeUnknown(message, cause) : StoreFailure.withoutEffect(message, cause));
+                subscriber.onError(mayHaveRun
+                        ? StoreFailure.outcomeUnknown(message + ". The command may have run", cause)
+                        : StoreFailure.withoutEffect(message, cause));
             } else if (answer != null) {
                 subscriber.onNext(answer);
                 subscriber.onComplete();

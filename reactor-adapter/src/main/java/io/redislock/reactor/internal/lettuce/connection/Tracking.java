@@ -26,7 +26,8 @@ import reactor.core.publisher.Mono;
  * tracking can be switched on again. So once it is on, any key may have changed in between:
  * <pre>
  *   connected ---TRACKING---> OK: watching, and any key may have changed
- *             ---TRACKING---> error: {@link PubSub} instead, until the next connection
+ *             ---TRACKING---> refused: {@link PubSub} instead, until the next connection
+ *             ---TRACKING---> an error that says nothing: {@link PubSub} meanwhile, and again after growing pauses
  *             ---TRACKING---> no answer, or the server is busy: once more
  *   disconnected: not watching
  * </pre>
@@ -34,6 +35,7 @@ import reactor.core.publisher.Mono;
 final class Tracking implements PushListener {
 
     private static final Duration AGAIN_AFTER = Duration.ofSeconds(1);
+    private static final int MOST_DOUBLINGS = 6;
     private static final String INVALIDATE = "invalidate";
 
     private final KeyWatcher watcher;
@@ -65,7 +67,7 @@ final class Tracking implements PushListener {
     void connected(StatefulRedisConnection<String, String> connection) {
         connection.removeListener(this); // it is the same one after a reconnect
         connection.addListener(this);
-        switchOn(connection, ++connections);
+        switchOn(connection, ++connections, 0);
     }
 
     void disconnected() {
@@ -87,7 +89,8 @@ final class Tracking implements PushListener {
         }
     }
 
-    private void switchOn(StatefulRedisConnection<String, String> connection, int forConnection) {
+    /** @param errors how many error replies this connection has had to it */
+    private void switchOn(StatefulRedisConnection<String, String> connection, int forConnection, int errors) {
         if (forConnection != connections) {
             return;
         }
@@ -102,11 +105,14 @@ final class Tracking implements PushListener {
                 watcher.mayHaveChanged(keys);
             }
         }, failure -> {
-            if (WriteProbe.isInconclusive(failure)) {
-                fallBack(failure.getMessage()
-                        + (RedisError.of(failure) == RedisError.DENIED ? ". Grant +client|tracking" : ""));
-            } else if (connection.isOpen()) {
-                Time.SYSTEM.schedule(() -> switchOn(connection, forConnection), AGAIN_AFTER);
+            RedisError kind = RedisError.of(failure);
+            boolean error = WriteProbe.isInconclusive(failure);
+            if (error && errors == 0) {
+                fallBack(failure.getMessage() + (kind == RedisError.DENIED ? ". Grant +client|tracking" : ""));
+            }
+            if ((!error || kind == RedisError.OTHER) && connection.isOpen()) {
+                Time.SYSTEM.schedule(() -> switchOn(connection, forConnection, error ? errors + 1 : errors),
+                        AGAIN_AFTER.multipliedBy(1L << Math.min(errors, MOST_DOUBLINGS)));
             }
         });
     }

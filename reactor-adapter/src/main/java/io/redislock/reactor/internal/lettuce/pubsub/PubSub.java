@@ -52,6 +52,7 @@ public final class PubSub {
     private volatile Mono<Void> closed = Mono.empty();
     private volatile @Nullable String whyUntracked;
     private volatile String obstacle = "";
+    private volatile boolean scriptAccepted;
 
     /**
      * @param connecting opens a Pub/Sub connection to the server; a cancelled one is closed
@@ -69,8 +70,9 @@ public final class PubSub {
     public void start(String whyUntracked, Mono<Void> until) {
         this.whyUntracked = whyUntracked;
         this.obstacle = "not connected";
+        this.scriptAccepted = false;
         Flux<Subscriptions> preferred = !cluster ? listen(Dialect.CLASSIC) : listen(Dialect.SHARDED).onErrorResume(
-                failure -> RedisError.of(failure) == RedisError.GENERIC, unknown -> listen(Dialect.CLASSIC));
+                failure -> RedisError.of(failure) == RedisError.UNSUPPORTED, unknown -> listen(Dialect.CLASSIC));
         Disposable started = preferred.doOnError(failure -> !isRefusal(failure), this::failed)
                 .retryWhen(RECONNECT)
                 .subscribe(this::connected, this::refused);
@@ -111,9 +113,22 @@ public final class PubSub {
     }
 
     /** Whether this is an error reply that says that a command is unknown or forbidden. */
-    public static boolean isRefusal(@Nullable Throwable failure) {
+    private static boolean isRefusal(Throwable failure) {
+        return failure instanceof RedisCommandExecutionException && RedisError.of(failure).rulesOutCommand();
+    }
+
+    /** The server has run a script that publishes. */
+    public void scriptAccepted() {
+        scriptAccepted = true;
+    }
+
+    /**
+     * Whether this failure of a script that publishes may be a refusal. A proxy that inspects scripts rejects them in
+     * its own words, but then from the first one on.
+     */
+    public boolean mayRejectScripts(@Nullable Throwable failure) {
         return failure instanceof RedisCommandExecutionException
-                && (RedisError.of(failure) == RedisError.DENIED || RedisError.of(failure) == RedisError.GENERIC);
+                && (isRefusal(failure) || !scriptAccepted && RedisError.of(failure) == RedisError.OTHER);
     }
 
     public void stop() {

@@ -18,10 +18,32 @@ class RedisErrorTest {
             SLOT_NOT_SERVED | CLUSTERDOWN Hash slot not served
             BUSY            | BUSY Redis is busy running a script
             OTHER           | BUSYKEY Target key name already exists
-            GENERIC         | ERR unknown command 'DELEX', with args beginning with: 'NOPERM'
+            UNSUPPORTED     | ERR unknown command 'DELEX', with args beginning with: 'NOPERM' 'WRONGTYPE'
+            UNSUPPORTED     | ERR Unknown subcommand or wrong number of arguments for 'TRACKING'. Try CLIENT HELP
+            UNSUPPORTED     | ERR syntax error
+            UNSUPPORTED     | ERR command 'spublish' is not allowed
+            FULL            | ERR Error running script (call to f_0): @user_script:1: @user_script: 1: -OOM command not
+            REJECTED        | NOAUTH Authentication required.
+            OTHER           | ERR Connection timed out
+            OTHER           | ERR This Redis command is not allowed from script script: 0, on @user_script:9.
             """)
     void similarRepliesAreToldApart(RedisError kind, String reply) {
         assertThat(RedisError.of(reply)).isEqualTo(kind);
         assertThat(RedisError.asCause(reply) instanceof Unavailable.Denied).isEqualTo(kind == RedisError.DENIED);
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', textBlock = """
+            false | NOPERM this user has no permissions to run the 'evalsha' command
+            false | ERR ACL failure in script: no permissions script: 0, on @user_script:2.
+            true  | ERR ACL failure in script: no permissions script: 0, on @user_script:3.
+            true  | ERR Error running script (call to f_0): @user_script:3: The user executing the script can't run it
+            true  | ERR ACL failure in script: no permissions
+            true  | upstream failure
+            """)
+    void scriptHadNoEffectOnlyIfItEndedBeforeItsFirstWrite(boolean unknown, String reply) {
+        String script = "redis.call('GET', KEYS[1])\nredis.call('SET', KEYS[1], '')\nredis.call('PTTL', KEYS[1])";
+
+        assertThat(RedisError.leavesOutcomeUnknown(reply, script)).isEqualTo(unknown);
     }
 }
