@@ -7,17 +7,25 @@ import io.redislock.benchmarks.load.Rounds;
 import io.redislock.benchmarks.results.Row;
 import io.redislock.benchmarks.results.Samples;
 import io.redislock.benchmarks.results.Setting;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.IntStream;
 
 /** {@code withLock} without work in this version and in a release. Each has a JVM of its own, and they take turns. */
 final class BesideRelease {
 
-    /** Versions differ by less than libraries do, so the median needs more turns. */
-    private static final int ROUNDS = 15;
+    /** Two JVMs with the same code can differ by more than two versions do. */
+    private static final int PAIRS = 3;
+    private static final int ROUNDS = 12;
+    private static final double WARM_UP_SECONDS = 3;
     private static final String HEAP = "1g";
 
     private record Workload(Setting setting, int callers, boolean hot) {
+    }
+
+    private record Round(double ours, double released) {
     }
 
     private static final List<Workload> WORKLOADS = List.of(new Workload(Setting.inFlight(64), 64, false),
@@ -27,22 +35,33 @@ final class BesideRelease {
     }
 
     static void measure(String suite, Bench bench, Release release) {
-        double turn = bench.seconds() / (2.0 * WORKLOADS.size() * ROUNDS);
-        try (ContenderProcess ours = ContenderProcess.start(bench.uri(), HEAP);
-                ContenderProcess released = ContenderProcess.start(bench.uri(), HEAP, release.classPath())) {
-            List<ContenderProcess> both = List.of(ours, released);
-            for (Workload workload : WORKLOADS) {
-                both.forEach(process -> perSecond(process, workload, 5 * turn)); // for the JVM's compiler
-                Map<ContenderProcess, List<Double>> rates =
-                        Rounds.interleaved(both, ROUNDS, process -> perSecond(process, workload, turn));
-                double rate = Samples.median(rates.getOrDefault(ours, List.of()));
-                double before = Samples.median(rates.getOrDefault(released, List.of()));
-                LockLibrary library = LockLibrary.REACTIVE_REDIS_LOCK;
-                bench.results().add(Row.of(suite, "calls", library, workload.setting, rate, "calls/s"));
-                bench.results().add(Row.of(suite, "relative calls", library, workload.setting, rate / before,
-                        "of " + release.label()));
+        double turn = bench.seconds() / (2.0 * WORKLOADS.size() * PAIRS * (ROUNDS + 1));
+        Map<Workload, List<Round>> measured = new LinkedHashMap<>();
+        for (int pair = 0; pair < PAIRS; pair++) {
+            try (ContenderProcess ours = ContenderProcess.start(bench.uri(), HEAP);
+                    ContenderProcess released = ContenderProcess.start(bench.uri(), HEAP, release.classPath())) {
+                WORKLOADS.forEach(workload -> List.of(ours, released)
+                        .forEach(process -> perSecond(process, workload, WARM_UP_SECONDS)));
+                WORKLOADS.forEach(workload -> measured.computeIfAbsent(workload, first -> new ArrayList<>())
+                        .addAll(rounds(ours, released, workload, turn)));
             }
         }
+        measured.forEach((workload, rounds) -> {
+            LockLibrary library = LockLibrary.REACTIVE_REDIS_LOCK;
+            bench.results().add(Row.of(suite, "calls", library, workload.setting,
+                    Samples.median(rounds.stream().map(Round::ours).toList()), "calls/s"));
+            bench.results().add(Row.of(suite, "relative calls", library, workload.setting,
+                    Samples.median(rounds.stream().map(round -> round.ours / round.released).toList()),
+                    "of " + release.label()));
+        });
+    }
+
+    private static List<Round> rounds(ContenderProcess ours, ContenderProcess released, Workload workload,
+            double turn) {
+        List<List<Double>> rates = List.copyOf(Rounds
+                .interleaved(List.of(ours, released), ROUNDS, process -> perSecond(process, workload, turn)).values());
+        return IntStream.range(0, ROUNDS)
+                .mapToObj(round -> new Round(rates.get(0).get(round), rates.get(1).get(round))).toList();
     }
 
     private static double perSecond(ContenderProcess process, Workload workload, double seconds) {

@@ -3,6 +3,8 @@ package io.redislock.reactor.internal.time;
 import java.time.Duration;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -24,8 +26,9 @@ public final class LoopBudget {
     private final Executor loop;
     private long usedNanos;
     private boolean renewing;
-    private volatile @Nullable String runningKey;
-    private volatile int progress;
+    /** These two are written for each call, and read by a timer that is in no hurry. So writes need no fence. */
+    private final AtomicReference<@Nullable String> runningKey = new AtomicReference<>();
+    private final AtomicInteger progress = new AtomicInteger();
 
     private LoopBudget(Executor loop) {
         this.loop = loop;
@@ -44,7 +47,7 @@ public final class LoopBudget {
     /** Runs the code, unless this is an event loop without budget. What such code causes in turn is a part of it. */
     static boolean tryRun(String key, Runnable code) {
         LoopBudget budget = CURRENT.get();
-        if (budget == null || budget.runningKey != null) {
+        if (budget == null || budget.runningKey() != null) {
             code.run();
         } else if (budget.usedNanos < BUDGET_NANOS) {
             budget.run(key, code);
@@ -56,11 +59,11 @@ public final class LoopBudget {
 
     private void run(String key, Runnable code) {
         long startNanos = System.nanoTime();
-        runningKey = key;
+        runningKey.lazySet(key);
         try {
             code.run();
         } finally {
-            runningKey = null;
+            runningKey.lazySet(null);
             usedNanos += System.nanoTime() - startNanos;
             if (usedNanos > NEGLIGIBLE_NANOS && !renewing) {
                 renewAfterThisTurn();
@@ -86,16 +89,16 @@ public final class LoopBudget {
 
     /** The key whose code the loop is running; {@code null} or empty when that is not known. */
     public @Nullable String runningKey() {
-        return runningKey;
+        return runningKey.get();
     }
 
     /** The loop has written or read a command, for any connection. To be called on the loop. */
     public void advance() {
-        progress++;
+        progress.lazySet(progress.get() + 1);
     }
 
     /** A number that changes with each {@link #advance}. */
     public int progress() {
-        return progress;
+        return progress.get();
     }
 }

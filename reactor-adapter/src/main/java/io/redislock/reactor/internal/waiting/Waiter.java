@@ -55,8 +55,8 @@ public final class Waiter extends Mono<HeldLease> {
     private long attempts;
     private long retries;
     private boolean waitingReported;
-    /** Guarded by this object's monitor. */
-    private @Nullable List<Runnable> unreported;
+    /** Changed under this object's monitor. */
+    private volatile @Nullable List<Runnable> unreported;
 
     /**
      * @param emptyWhenBusy whether to complete empty, instead of failing, when the lock was busy to the end
@@ -323,6 +323,9 @@ public final class Waiter extends Mono<HeldLease> {
 
     /** Reports the busy attempts so far, so that an outcome does not overtake one that waits for a thread. */
     private void catchUp() {
+        if (unreported == null) {
+            return;
+        }
         List<Runnable> reports;
         synchronized (this) {
             reports = unreported;
