@@ -33,7 +33,7 @@ record Acquisition(LockEnvironment environment, LockOptions options, Waiter wait
                 own.servedBy(environment.clock());
             }
             boolean nested = WorkScope.encloses(context);
-            if (WorkScope.isTerm(context)) {
+            if (own != null && own.isTerm()) {
                 Candidacy.endWhen(context, () -> environment.closing().refusesLock(nested));
             }
             SeveralKeys.Part several = SeveralKeys.partOf(context);

@@ -122,8 +122,9 @@ final class LockHandle implements Grant {
 
     @Override
     public Mono<Boolean> release() {
-        Mono<Boolean> released = held.environment().scheduled(lockKey(), new SubscribedFirst<>(this::releaseStep)
-                .map(outcome -> outcome == Release.Outcome.DELETED && (hasLeft() || !held.isRevoked())));
+        Mono<Boolean> released = CallerSignals.publishedOn(held.environment().scheduler(),
+                new SubscribedFirst<>(this::releaseStep) // HolderRelease has chosen the thread of its outcome
+                        .map(outcome -> outcome == Release.Outcome.DELETED && (hasLeft() || !held.isRevoked())));
         if (held.environment().scheduler() != null) {
             released = released.onErrorReturn(false); // a scheduler that was shut down
         }

@@ -46,7 +46,8 @@ public final class WorkScope {
     private volatile @Nullable WorkScope outer;
     private volatile @Nullable RedisLock lock;
     private volatile @Nullable Scheduler scheduler;
-    private volatile Time time = UNSERVED;
+    /** Set before the lock is asked for, so every thread that gets the outcome sees it. */
+    private Time time = UNSERVED;
     private volatile @Nullable Grants grants;
     private volatile boolean term;
     private volatile @Nullable List<Activity> atRevocation;
@@ -95,6 +96,10 @@ public final class WorkScope {
     public static boolean isTerm(ContextView acquisition) {
         WorkScope own = ofAcquisition(acquisition);
         return own != null && own.term;
+    }
+
+    public boolean isTerm() {
+        return term;
     }
 
     /** This is the term of a leader, which is not expected to end by itself. */
