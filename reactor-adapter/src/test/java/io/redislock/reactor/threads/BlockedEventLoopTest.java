@@ -84,7 +84,7 @@ class BlockedEventLoopTest {
     void warningNamesTheKeyAndTheBlockingCodeOnce() {
         ReactiveRedisLocks locks = application.locks(application.builder(Topology.SINGLE));
         try (LoggedLines log = new LoggedLines()) {
-            // A warning of an earlier test may still count against the rate limit.
+            // On a slow machine, a false alarm may have used up the loop's rate limit.
             Await.until("the key is logged", () -> {
                 Gate gate = blockInWork(locks);
                 Bystanders.assertCallsAreServed(locks);

@@ -173,7 +173,7 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
         if (meant.isPresent() && refersTo(meant.get(), name)) {
             return Optional.empty();
         }
-        // Whoever wants to switch off the health indicator must not be told to switch off the locks.
+        // A setting meant for the health indicator must not lead to advice that switches off the locks.
         if (similar.group(1) != null && (meant.isEmpty() || similar.group(2).equals("enabled"))) {
             return Optional.of("Locks are configured under redislock, their health indicator by "
                     + "management.health.redislock.enabled, and their endpoint under management.endpoint.redislocks.");

@@ -21,7 +21,7 @@ import reactor.util.Loggers;
  * A queue of tasks, with as many threads as they need, up to a limit. It rejects nothing, and a thread ends soon
  * after the queue is empty, so there is nothing to close.
  *
- * <p>Each thread that begins starts or wakes the next. Whoever adds tasks may be the timer thread or an event loop,
+ * <p>Each thread that begins starts or wakes the next. Tasks may be added by the timer thread or an event loop,
  * which must not be held up by starting hundreds.
  */
 final class SpareThreads implements Scheduler {

@@ -296,8 +296,8 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             StoreCommand<R> current = command;
             boolean stranded = mayHaveRun && current != null && current.isEventLoopBlocked();
             String message = mayHaveRun
-                    ? "Redis did not answer within " + call.timeout.toMillis() + " ms; the command may have run"
-                            + (stranded ? "; " + LoopWatch.BLOCKED : "")
+                    ? (stranded ? LoopWatch.BLOCKED + ", so no reply was read" : "Redis did not answer")
+                            + " within " + call.timeout.toMillis() + " ms; the command may have run"
                     : "the command was not sent within " + call.timeout.toMillis() + " ms: "
                             + (lastError == null ? server().obstacle() : "Redis answered " + lastError);
             takeSubscriber().onError(stranded ? StoreFailure.stranded(message, end.over.asMono(), end.late.asMono())

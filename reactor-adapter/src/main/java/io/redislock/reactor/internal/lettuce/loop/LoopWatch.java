@@ -6,6 +6,8 @@ import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.LoopBudget;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
+import java.util.Map;
+import java.util.WeakHashMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
@@ -31,8 +33,8 @@ public final class LoopWatch {
     private static final Log LOG = Log.of(LoopWatch.class);
     /** The watches in this process whose loops are blocked. */
     private static final AtomicInteger BLOCKED_LOOPS = new AtomicInteger();
-    /** Used on the timer's thread only. */
-    private static long warnedNanos = System.nanoTime() - WARNING_GAP_NANOS;
+    /** When each loop was last logged. Used on the timer's thread only. */
+    private static final Map<Thread, Long> WARNED_NANOS = new WeakHashMap<>();
 
     private final EventExecutor loop;
     private final BooleanSupplier awaited;
@@ -136,11 +138,11 @@ public final class LoopWatch {
         if (undecided || awaited.getAsBoolean()) {
             tickLater();
         }
-        if (found) {
-            warn();
-        }
         if (isBlocked()) {
             onBlocked.run();
+        }
+        if (found) {
+            warn();
         }
     }
 
@@ -157,16 +159,19 @@ public final class LoopWatch {
 
     private void warn() {
         LoopBudget known = budget;
-        if (known == null || System.nanoTime() - warnedNanos < WARNING_GAP_NANOS) {
+        long now = System.nanoTime();
+        if (known == null || now - WARNED_NANOS.getOrDefault(known.thread(), now - WARNING_GAP_NANOS)
+                < WARNING_GAP_NANOS) {
             return;
         }
-        warnedNanos = System.nanoTime();
+        WARNED_NANOS.put(known.thread(), now);
         String key = known.runningKey();
         Throwable stack = new Throwable("This code blocks " + known.thread().getName());
         stack.setStackTrace(known.thread().getStackTrace());
         LOG.warn("The event loop " + known.thread().getName() + " is blocked"
-                + (key == null || key.isEmpty() ? "" : " by code that follows a call on " + WireText.shown(key))
+                + (key == null || key.isEmpty() ? "" : " by work or a subscriber of the lock " + WireText.shown(key))
                 + ". Locks move to another loop if one is free, but commands that were already written may time out. "
-                + "Use withLockCallable or publishOn(Schedulers.boundedElastic()) for code that blocks", stack);
+                + "For code that blocks, use withLockCallable, publishOn(Schedulers.boundedElastic()) or "
+                + "withContext(Dispatchers.IO)", stack);
     }
 }

@@ -28,7 +28,7 @@ record ExposedBean(List<Object> layers) {
     /** Why a call could run this method of {@code owner} without its lock; empty if none could. */
     Optional<Refusal> gap(Method written, Class<?> owner) {
         Object bean = layers.get(0);
-        // Empty if an interface proxy does not have the method, so that nobody can call it.
+        // Empty if an interface proxy does not have the method, which then cannot be called.
         List<Method> entries = Methods.of(bean.getClass()).stream()
                 .filter(method -> !method.isBridge() && Methods.areSame(method, written, owner)).toList();
         if (entries.isEmpty()) {

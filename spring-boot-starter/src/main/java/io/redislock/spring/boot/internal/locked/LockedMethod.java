@@ -44,6 +44,8 @@ final class LockedMethod implements MethodInterceptor {
     static final int NOT_OVERRIDABLE = Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL;
     /** The default of {@link Locked#permits()}. Not 0 or -1, which someone might write to mean none or unlimited. */
     private static final int PERMITS_NOT_SET = Integer.MIN_VALUE;
+    private static final String SKIP_BY_HAND = " In place of skipIfBusy and atLeast, pass withLockCallable the options "
+            + "locks.defaults().noWait().holdAtLeast(..), and catch LockNotAcquiredException.";
     private static final Pattern WITHOUT_UNIT = Pattern.compile("\\+?0*[1-9]\\d*");
 
     private final Method method;
@@ -79,7 +81,7 @@ final class LockedMethod implements MethodInterceptor {
                             + ", and waiting for the lock would block its caller",
                     "If the work blocks, replace @Locked with locks.withLockCallable(key, lock -> work()).block(): "
                             + "inside a Mono it would block an event loop. Return a Mono or a Flux, or make it a "
-                            + "suspending function, only if it never blocks.", null);
+                            + "suspending function, only if it never blocks." + (skipIfBusy ? SKIP_BY_HAND : ""), null);
         }
         if ((method.getModifiers() & NOT_OVERRIDABLE) != 0) {
             throw refused(method, "the method is private, static or final, so Spring cannot put a lock around it",
