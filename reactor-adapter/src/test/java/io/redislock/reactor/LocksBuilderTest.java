@@ -134,15 +134,15 @@ class LocksBuilderTest {
     void locksWorkWithEitherProtocolOfTheClientAndExcludeEachOther(ProtocolVersion version) {
         RedisClient client = FIXTURE.client(FIXTURE.server().uri(),
                 ClientOptions.builder().protocolVersion(version).build());
-        ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder
-                .defaults(LocksFixture.PATIENT.retry(1, Duration.ofMillis(1))));
+        // A call that waits makes a further attempt if its Pub/Sub subscription is confirmed before its retry.
+        ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder.defaults(LocksFixture.PATIENT.noWait()));
 
         RedisLock lock = locks.acquire(key).block();
         assertThat(lock.extend(EXPIRY).block()).isTrue();
         assertThat(FIXTURE.locks().take(key, "another", EXPIRY).block()).isFalse();
         assertThat(lock.release().block()).isTrue();
         assertThat(FIXTURE.locks().take(key, "another", EXPIRY).block()).isTrue();
-        assertThat(attempts(locks.withLock(key, held -> Mono.just("worked")))).isEqualTo(2);
+        assertThat(attempts(locks.withLock(key, held -> Mono.just("worked")))).isEqualTo(1);
         assertThat(locks.query(key).block()).isEqualTo("another");
     }
 
