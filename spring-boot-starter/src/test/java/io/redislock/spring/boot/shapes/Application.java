@@ -46,7 +46,7 @@ record Application(Making making, boolean classProxies) {
         }
     }
 
-    /** The transcripts of a shape's calls while another owner holds the key, and while nobody does. */
+    /** The transcripts of a shape's calls while another owner holds the key, and while it is free. */
     record Seen(List<String> whileBusy, List<String> whileFree) {
 
         static Seen notCreated(RuntimeException failure) {
