@@ -45,7 +45,7 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
         this.store = store;
         this.clock = clock;
         this.originNanos = clock.nanoTime();
-        this.queues = new ProcessQueues(store, closing, clock, this::now);
+        this.queues = new ProcessQueues(store, closing, clock);
     }
 
     Time clock() {

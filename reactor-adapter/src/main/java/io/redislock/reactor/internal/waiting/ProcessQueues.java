@@ -3,12 +3,12 @@ package io.redislock.reactor.internal.waiting;
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.QueueStore;
+import io.redislock.reactor.internal.time.Fallback;
 import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReferenceArray;
-import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** What the queues of all keys share in this process: names, limits, and a short memory of keys that were just used. */
@@ -25,18 +25,17 @@ final class ProcessQueues {
 
     private final LockStore store;
     private final Closing closing;
-    private final LongSupplier now;
+    private final Fallback withoutQueue;
     private final Time time;
     private final String process;
     private final AtomicLong joins = new AtomicLong();
     private final AtomicInteger places = new AtomicInteger();
     private final AtomicReferenceArray<@Nullable Turn> recent = new AtomicReferenceArray<>(REMEMBERED);
-    private volatile long suspendedUntilNanos;
 
-    ProcessQueues(LockStore store, Closing closing, Time time, LongSupplier now) {
+    ProcessQueues(LockStore store, Closing closing, Time time) {
         this.store = store;
         this.closing = closing;
-        this.now = now;
+        this.withoutQueue = new Fallback(time, QueueStore.LIFE);
         this.time = time;
         this.process = Long.toHexString(time.random().nextLong()) + '-';
     }
@@ -79,7 +78,7 @@ final class ProcessQueues {
     }
 
     private @Nullable QueueStore storeOf(String key) {
-        return now.getAsLong() < suspendedUntilNanos || places.get() >= MOST_PLACES ? null : store.queue(key);
+        return withoutQueue.isOn() || places.get() >= MOST_PLACES ? null : store.queue(key);
     }
 
     /** A place that has not joined yet, and that counts until {@link #left}; {@code null} without a queue. */
@@ -114,8 +113,13 @@ final class ProcessQueues {
         return !id.startsWith(process);
     }
 
+    /** The server has accepted the commands for a place. */
+    void joined() {
+        withoutQueue.succeeded();
+    }
+
     void failed(Throwable failure) {
-        suspendedUntilNanos = now.getAsLong() + QueueStore.LIFE.toNanos();
+        withoutQueue.failed();
         LOG.debug("Processes wait for locks without a queue for now: {}", failure.getMessage());
     }
 

@@ -38,7 +38,7 @@ class PlacePropertyTest implements QueueStore {
     void exactlyTheEarliestBecomesFirst() {
         Random random = new Random(1);
         Time virtual = Time.of(LeaseClock.system());
-        ProcessQueues queues = new ProcessQueues(null, new Closing(virtual), virtual, () -> 0);
+        ProcessQueues queues = new ProcessQueues(null, new Closing(virtual), virtual);
         for (int step = 0; step < 20_000; step++) {
             int event = random.nextInt(12);
             if (event == 0 && waiting.size() < 8) {
