@@ -18,7 +18,7 @@ import io.redislock.reactor.internal.inspection.Inspection;
 import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.operator.MonoSignalOn;
-import io.redislock.reactor.internal.store.Admission;
+import io.redislock.reactor.internal.overload.Admission;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.Time;
@@ -174,11 +174,6 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         String unsupported = environment.store().whyUnsupported(options);
         if (unsupported != null) {
             throw new IllegalArgumentException(unsupported);
-        }
-        if (options.isFenced()) {
-            environment.store().whyNoFencingTokens().ifPresent(why -> {
-                throw new IllegalArgumentException("fenced() cannot be had here: " + why);
-            });
         }
     }
 

@@ -50,17 +50,18 @@ class ArchitectureTest {
 
     @ParameterizedTest
     @CsvSource({
-        "inspection,         waiting holding work store operator time",
-        "waiting,            holding work store operator time",
-        "holding,            work store operator time",
-        "lettuce,            lettuce.replicas lettuce.connection lettuce.pubsub lettuce.command store time",
+        "inspection,         waiting holding work overload store operator time",
+        "waiting,            holding work overload store operator time",
+        "holding,            work overload store operator time",
+        "lettuce,            lettuce.replicas lettuce.connection lettuce.pubsub lettuce.command overload store time",
         "lettuce.replicas,   lettuce.connection lettuce.loop lettuce.command store operator time",
         "lettuce.cluster,    lettuce.connection lettuce.pubsub lettuce.command store operator time",
-        "lettuce.connection, lettuce.loop lettuce.pubsub lettuce.command store operator time",
+        "lettuce.connection, lettuce.loop lettuce.pubsub lettuce.command overload store operator time",
         "lettuce.pubsub,     lettuce.command store time",
         "lettuce.loop,       time",
         "lettuce.command,    store",
-        "store.quorum,       store time",
+        "store.quorum,       overload store time",
+        "overload,           store operator time",
         "store,              operator time",
         "operator,", "time,"})
     void eachPackageKnowsOnlyThoseBelow(String name, String below) {
@@ -91,7 +92,7 @@ class ArchitectureTest {
     void composedLocksKnowNothingOfTheEngine() {
         noClasses().that().resideInAPackage(INTERNAL + "composed")
                 .should().dependOnClassesThat().haveNameMatching("io.redislock.reactor."
-                        + "(?!internal.(composed|work|operator|time|store.Unavailable|store.Admission.Origin)"
+                        + "(?!internal.(composed|work|operator|time|store.Unavailable|overload.Admission.Origin)"
                         + "|RedisLock$|ReactiveRedisLocks$).*")
                 .check(MAIN);
     }

@@ -7,7 +7,8 @@ import static io.redislock.simulation.EventLoop.SECOND;
 import io.redislock.internal.protocol.HolderNote;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.LocksInUse;
-import io.redislock.reactor.internal.store.Window;
+import io.redislock.reactor.internal.overload.Window;
+import io.redislock.reactor.internal.overload.Windowed;
 import io.redislock.simulation.EventLoop.Lane;
 import io.redislock.simulation.Scenario.Feature;
 import io.redislock.test.internal.ModelServer;
@@ -57,7 +58,7 @@ final class LeftoverRules {
 
     /** No caller would notice a slot that the window has lost, until hundreds are. */
     private static int inFlight(Instance instance) {
-        Window window = instance.store.window(LockKey.of("", "any"));
+        Window window = ((Windowed) instance.store).window(LockKey.of("", "any"));
         return FieldSupport.extraction().fieldValue("inFlight", Integer.class, window);
     }
 

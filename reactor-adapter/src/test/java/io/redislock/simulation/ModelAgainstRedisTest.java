@@ -1,5 +1,6 @@
 package io.redislock.simulation;
 
+import static io.redislock.reactor.support.Fencings.minting;
 import static io.redislock.simulation.EventLoop.MILLI;
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -134,7 +135,8 @@ class ModelAgainstRedisTest {
             case 4 -> compare(real.take(lock, owner, expiry, TIMEOUT), model.take(lock, owner, expiry));
             case 5, 6 -> release(client, lock, owner);
             case 7 -> compare(real.extend(lock, owner, expiry, TIMEOUT), model.extend(lock, owner, expiry));
-            case 8 -> compare(real.prolong(lock, owner, expiry, TIMEOUT), model.prolong(lock, owner, expiry, null));
+            case 8 -> compare(real.prolong(lock, owner, expiry, null, TIMEOUT),
+                    model.prolong(lock, owner, expiry, null));
             case 9 -> compare(real.prolong(lock, owner, expiry, new Fencing(realToken, RETENTION), TIMEOUT),
                     model.prolong(lock, owner, expiry, new Fencing(modelToken, RETENTION)));
             case 10 -> compare(real.query(lock, TIMEOUT), model.get(key));
@@ -178,7 +180,7 @@ class ModelAgainstRedisTest {
     }
 
     private void acquire(Dice dice, Client client, LockKey lock, List<OwnerToken> owners, Duration expiry) {
-        Fencing fencing = dice.oneIn(3) ? Fencing.minting(RETENTION) : null;
+        Fencing fencing = dice.oneIn(3) ? minting(RETENTION) : null;
         boolean several = fencing == null && lock.sharing().isShared();
         if (fencing == null && !several) {
             owners.set(0, tokens.next()); // whether a late copy lengthens this lease depends on the version of Redis

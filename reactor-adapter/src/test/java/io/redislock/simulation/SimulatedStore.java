@@ -7,6 +7,8 @@ import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.SharedBatch;
 import io.redislock.internal.protocol.TakeReply;
+import io.redislock.reactor.internal.overload.Window;
+import io.redislock.reactor.internal.overload.Windowed;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.BatchStore;
 import io.redislock.reactor.internal.store.Fencing;
@@ -17,7 +19,6 @@ import io.redislock.reactor.internal.store.QueueStore;
 import io.redislock.reactor.internal.store.Replicated;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Subscriptions;
-import io.redislock.reactor.internal.store.Window;
 import io.redislock.simulation.EventLoop.Lane;
 import io.redislock.test.internal.ModelInspectionStore;
 import io.redislock.test.internal.ModelSession;
@@ -30,7 +31,7 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
 /** The engine's port on a {@link Link}, with all that the Lettuce store offers. */
-final class SimulatedStore implements LockStore, QueueStore, BatchStore {
+final class SimulatedStore implements LockStore, Windowed, QueueStore, BatchStore {
 
     private final EventLoop loop;
     private final Instance instance;
@@ -143,11 +144,6 @@ final class SimulatedStore implements LockStore, QueueStore, BatchStore {
     @Override
     public Mono<Replicated> replicated(LockKey key, Answer<?> answer, RequiredReplicas replicas, Duration timeout) {
         return link.replicated(answer, timeout);
-    }
-
-    @Override
-    public Optional<String> whyNoFencingTokens() {
-        return Optional.empty();
     }
 
     @Override

@@ -12,7 +12,6 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.lettuce.LettuceLockStore;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
-import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
@@ -32,6 +31,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
+import static io.redislock.reactor.support.Fencings.minting;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
@@ -190,9 +190,9 @@ class FencingTokenTest {
         OwnerToken owner = new OwnerTokens(new SecureRandom()).next();
         Duration minute = Duration.ofMinutes(1);
         LockKey lockKey = LockKey.of("", key);
-        store.acquire(lockKey, owner, minute, Fencing.minting(Duration.ofSeconds(2)), Await.PATIENCE).block();
+        store.acquire(lockKey, owner, minute, minting(Duration.ofSeconds(2)), Await.PATIENCE).block();
 
-        store.acquire(lockKey, owner, minute, Fencing.minting(minute), Await.PATIENCE).block();
+        store.acquire(lockKey, owner, minute, minting(minute), Await.PATIENCE).block();
 
         assertThat(keptFor()).isGreaterThan(Duration.ofSeconds(30));
         store.close().block();

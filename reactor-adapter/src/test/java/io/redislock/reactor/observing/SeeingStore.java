@@ -56,11 +56,6 @@ record SeeingStore(LockStore store, SeenTrace seen) implements LockStore {
     }
 
     @Override
-    public Optional<String> whyNoFencingTokens() {
-        return store.whyNoFencingTokens();
-    }
-
-    @Override
     public Mono<Answer<Optional<String>>> query(LockKey key, Duration timeout) {
         return seen.at("query").then(store.query(key, timeout));
     }

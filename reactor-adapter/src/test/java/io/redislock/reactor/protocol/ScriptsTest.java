@@ -40,6 +40,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
+import static io.redislock.reactor.support.Fencings.minting;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -222,13 +223,13 @@ class ScriptsTest {
 
     private Object runOfLocks(LockScript script) {
         return block(switch (script) {
-            case ACQUIRE -> store.acquire(key, token, LIFE, TIMEOUT);
-            case SHARED -> store.acquire(key.with(Sharing.READERS), token, LIFE, TIMEOUT);
+            case ACQUIRE -> store.acquire(key, token, LIFE, null, TIMEOUT);
+            case SHARED -> store.acquire(key.with(Sharing.READERS), token, LIFE, null, TIMEOUT);
             case TAKE -> store.take(key, token.value(), LIFE, TIMEOUT);
             case RELEASE -> store.release(key, token.value(), TIMEOUT);
             case EXTEND -> store.extend(key, token.value(), LIFE, TIMEOUT);
-            case PROLONG -> store.prolong(key, token.value(), LIFE, TIMEOUT);
-            case ACQUIRE_FENCED -> store.acquire(key, token, LIFE, Fencing.minting(LIFE), TIMEOUT);
+            case PROLONG -> store.prolong(key, token.value(), LIFE, null, TIMEOUT);
+            case ACQUIRE_FENCED -> store.acquire(key, token, LIFE, minting(LIFE), TIMEOUT);
             case PROLONG_FENCED -> store.prolong(key, token.value(), LIFE, new Fencing(LAST_TOKEN, LIFE), TIMEOUT);
             case SET_FENCED, DELETE_FENCED -> throw new IllegalArgumentException("No script of locks: " + script);
         });

@@ -1,5 +1,6 @@
 package io.redislock.test.internal;
 
+import io.redislock.LockOptions;
 import io.redislock.internal.lease.LeaseClock;
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
@@ -247,8 +248,9 @@ public final class InMemoryLockStore implements LockStore {
     }
 
     @Override
-    public Optional<String> whyNoFencingTokens() {
-        return Optional.ofNullable(whyNoFencingTokens);
+    public @Nullable String whyUnsupported(LockOptions options) {
+        return options.isFenced() && whyNoFencingTokens != null
+                ? "fenced() cannot be had here: " + whyNoFencingTokens : null;
     }
 
     @Override

@@ -10,7 +10,7 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
-import io.redislock.reactor.internal.store.Admission.Origin;
+import io.redislock.reactor.internal.overload.Admission.Origin;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.work.CallerSignals;
 import java.util.ArrayList;

@@ -7,7 +7,7 @@ import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.operator.MonoSignalOn;
 import io.redislock.reactor.internal.operator.Steps;
-import io.redislock.reactor.internal.store.Admission;
+import io.redislock.reactor.internal.overload.Admission;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Deadlines;

@@ -69,7 +69,7 @@ final class OwnershipCheck {
         OwnedKey owned = held.owned();
         Duration timeout = held.options().commandTimeout();
         return held.sharing().isShared()
-                ? store.prolong(owned.key(), owned.value(), Duration.ofMillis(1), timeout).map(Answer::reply)
+                ? store.prolong(owned.key(), owned.value(), Duration.ofMillis(1), null, timeout).map(Answer::reply)
                 : store.query(owned.key(), timeout).map(answer -> owned.whose(answer.reply()));
     }
 

@@ -14,6 +14,8 @@ import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
 import io.redislock.reactor.internal.lettuce.connection.StoreCall;
 import io.redislock.reactor.internal.lettuce.pubsub.PubSub;
 import io.redislock.reactor.internal.lettuce.replicas.Replication;
+import io.redislock.reactor.internal.overload.Window;
+import io.redislock.reactor.internal.overload.Windowed;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.BatchStore;
 import io.redislock.reactor.internal.store.Fencing;
@@ -24,7 +26,6 @@ import io.redislock.reactor.internal.store.QueueStore;
 import io.redislock.reactor.internal.store.Replicated;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Subscriptions;
-import io.redislock.reactor.internal.store.Window;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -35,7 +36,7 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 
 /** Redis: commands for a key that are sent in order run in order. */
-public final class LettuceLockStore implements LockStore {
+public final class LettuceLockStore implements LockStore, Windowed {
 
     private final Connections connections;
     private final Notifications notifications;
@@ -174,11 +175,6 @@ public final class LettuceLockStore implements LockStore {
     @Override
     public Mono<Replicated> replicated(LockKey key, Answer<?> answer, RequiredReplicas replicas, Duration timeout) {
         return replication.await(key.onTheWire(), answer, replicas, timeout);
-    }
-
-    @Override
-    public Optional<String> whyNoFencingTokens() {
-        return Optional.empty();
     }
 
     @Override

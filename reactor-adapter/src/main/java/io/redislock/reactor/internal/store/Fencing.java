@@ -10,9 +10,4 @@ import java.time.Duration;
  * @param retention how long the last token of the key is kept from now on
  */
 public record Fencing(long token, Duration retention) {
-
-    /** For an acquisition. */
-    public static Fencing minting(Duration retention) {
-        return new Fencing(AcquireReply.NO_FENCING_TOKEN, retention);
-    }
 }

@@ -60,11 +60,6 @@ public interface LockStore {
         return null;
     }
 
-    /** What bounds the acquisitions in flight to the server of this key; {@code null} when nothing needs to. */
-    default @Nullable Window window(LockKey key) {
-        return null;
-    }
-
     /** Where processes queue for this key at present; {@code null} when they cannot. */
     default @Nullable QueueStore queue(String keyOnTheWire) {
         return null;
@@ -100,15 +95,10 @@ public interface LockStore {
     Mono<Answer<AcquireReply>> acquire(LockKey key, OwnerToken token, Duration expiry, @Nullable Fencing fencing,
             Duration timeout);
 
-    /** The same without a fencing token. */
-    default Mono<Answer<AcquireReply>> acquire(LockKey key, OwnerToken token, Duration expiry, Duration timeout) {
-        return acquire(key, token, expiry, null, timeout);
-    }
-
     /** Acquires a shared key for the tokens in order while they fit. A store may stop after the first. */
     default Mono<Answer<AcquireReply>> acquireEach(LockKey key, List<OwnerToken> tokens, Duration expiry,
             Duration timeout) {
-        return acquire(key, tokens.get(0), expiry, timeout);
+        return acquire(key, tokens.get(0), expiry, null, timeout);
     }
 
     /** Takes the key for the value if it is absent. */
@@ -128,11 +118,6 @@ public interface LockStore {
     Mono<Answer<OwnedReply>> prolong(LockKey key, String value, Duration expiry, @Nullable Fencing fencing,
             Duration timeout);
 
-    /** The same without a fencing token. */
-    default Mono<Answer<OwnedReply>> prolong(LockKey key, String value, Duration expiry, Duration timeout) {
-        return prolong(key, value, expiry, null, timeout);
-    }
-
     /**
      * Waits until the replicas have what the answered command wrote or found, or fails with a {@link StoreFailure}.
      * Delays no other command. A store that has no failovers acknowledges at once.
@@ -145,9 +130,6 @@ public interface LockStore {
     default @Nullable String whyUnsupported(LockOptions options) {
         return null;
     }
-
-    /** Why this store cannot mint fencing tokens, as a clause for a message; empty when it can. */
-    Optional<String> whyNoFencingTokens();
 
     /** The value that the key holds, if there is one. Only reads. */
     Mono<Answer<Optional<String>>> query(LockKey key, Duration timeout);

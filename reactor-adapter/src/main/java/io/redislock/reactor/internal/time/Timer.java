@@ -1,9 +1,11 @@
 package io.redislock.reactor.internal.time;
 
 import java.time.Duration;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import reactor.core.Disposable;
+import reactor.core.Disposables;
 import reactor.core.scheduler.Scheduler;
 
 /**
@@ -16,11 +18,23 @@ final class Timer implements Disposable {
     private final Disposable scheduled;
 
     Timer(Scheduler scheduler, Runnable task, Duration in) {
-        this.scheduled = scheduler.schedule(() -> {
+        this.scheduled = schedule(scheduler, () -> {
             if (settled.compareAndSet(false, true)) {
                 task.run();
             }
-        }, in.toNanos(), TimeUnit.NANOSECONDS);
+        }, in);
+    }
+
+    /**
+     * Only Reactor's schedulers reject a task, when a test disposes them at this very moment. The task is dropped with
+     * those that were scheduled just before, so that no caller has to handle the case.
+     */
+    private static Disposable schedule(Scheduler scheduler, Runnable task, Duration in) {
+        try {
+            return scheduler.schedule(task, in.toNanos(), TimeUnit.NANOSECONDS);
+        } catch (RejectedExecutionException disposed) {
+            return Disposables.disposed();
+        }
     }
 
     @Override

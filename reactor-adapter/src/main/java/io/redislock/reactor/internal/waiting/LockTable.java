@@ -6,7 +6,7 @@ import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.HolderRelease;
 import io.redislock.reactor.internal.holding.LeaseEvents;
-import io.redislock.reactor.internal.store.Admission;
+import io.redislock.reactor.internal.overload.Admission;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Time;

@@ -10,7 +10,7 @@ import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.LockEnvironment;
 import io.redislock.reactor.internal.operator.Backoff;
 import io.redislock.reactor.internal.operator.Steps;
-import io.redislock.reactor.internal.store.Admission;
+import io.redislock.reactor.internal.overload.Admission;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.ArrayList;

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.holding;
 
+import static io.redislock.reactor.support.Fencings.minting;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.internal.protocol.AcquireReply;
@@ -11,7 +12,6 @@ import io.redislock.internal.protocol.SharedBatch;
 import io.redislock.internal.protocol.Sharing;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.BatchStore;
-import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Deadlines;
@@ -126,7 +126,7 @@ class BatchesTest {
         batches.release(READ, "a", TIMEOUT).subscribe();
         batches.acquire(WRITE, token, EXPIRY, null, TIMEOUT).subscribe();
         batches.release(READ, "b", TIMEOUT).subscribe();
-        batches.acquire(READ, token, EXPIRY, Fencing.minting(EXPIRY), TIMEOUT).subscribe();
+        batches.acquire(READ, token, EXPIRY, minting(EXPIRY), TIMEOUT).subscribe();
         batches.release(READ, "c", TIMEOUT).subscribe();
         batches.extend(READ, "d", EXPIRY, TIMEOUT.plusMillis(1)).subscribe();
         batches.release(READ.with(new Sharing(Sharing.Kind.PERMITS, 2)), "e", TIMEOUT.plusMillis(1)).subscribe();

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.store;
 
+import io.redislock.LockOptions;
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
@@ -19,6 +20,7 @@ import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
+import static io.redislock.reactor.support.Fencings.minting;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assumptions.assumeThat;
 
@@ -78,7 +80,7 @@ public abstract class LockStoreContract {
         OwnerToken token = tokens.next();
         acquire(token);
 
-        block(store().acquire(key, token, Duration.ofMillis(50), TIMEOUT));
+        block(store().acquire(key, token, Duration.ofMillis(50), null, TIMEOUT));
 
         assertThat(acquire(tokens.next()).holderRemaining()).isGreaterThan(LONG.minus(Await.PATIENCE));
     }
@@ -89,7 +91,7 @@ public abstract class LockStoreContract {
         LockKey permit = key.with(new Sharing(Sharing.Kind.PERMITS, 1));
         OwnerToken holder = tokens.next();
         OwnerToken next = tokens.next();
-        block(store().acquire(permit, holder, LONG, TIMEOUT));
+        block(store().acquire(permit, holder, LONG, null, TIMEOUT));
         Change release = new Change(SharedBatch.Operation.RELEASE, holder.value(), Duration.ZERO);
         SharedBatch batch = new SharedBatch(List.of(release, release), List.of(next, tokens.next()), LONG);
 
@@ -173,7 +175,7 @@ public abstract class LockStoreContract {
         OwnerToken token = tokens.next();
         AcquireReply first = acquireFenced(token);
 
-        AcquireReply copy = block(store().acquire(key, token, Duration.ofMillis(50), Fencing.minting(LONG), TIMEOUT))
+        AcquireReply copy = block(store().acquire(key, token, Duration.ofMillis(50), minting(LONG), TIMEOUT))
                 .reply();
 
         assertThat(copy).isEqualTo(first);
@@ -197,7 +199,7 @@ public abstract class LockStoreContract {
     void fencedProlongationBringsBackALastTokenThatWasLost() {
         assumeFencingTokens();
         OwnerToken token = tokens.next();
-        Fencing soonForgotten = Fencing.minting(Duration.ofMillis(1));
+        Fencing soonForgotten = minting(Duration.ofMillis(1));
         long fencingToken = block(store().acquire(key, token, LONG, soonForgotten, TIMEOUT)).reply().fencingToken();
         awaitNone(key.companion());
 
@@ -234,7 +236,7 @@ public abstract class LockStoreContract {
                 .flatMap(round -> {
                     OwnerToken token = tokens.next();
                     LockKey ours = LockKey.of("", key.name() + ":" + round);
-                    return Mono.zip(store().acquire(ours, token, LONG, TIMEOUT),
+                    return Mono.zip(store().acquire(ours, token, LONG, null, TIMEOUT),
                             store().release(ours, token.value(), TIMEOUT),
                             (acquired, released) -> acquired.reply().acquired() && released.reply() == OwnedReply.DONE);
                 })
@@ -247,12 +249,12 @@ public abstract class LockStoreContract {
     }
 
     private void assumeFencingTokens() {
-        assumeThat(store().whyNoFencingTokens()).isEmpty();
+        assumeThat(store().whyUnsupported(LockOptions.defaults().fenced())).isNull();
     }
 
     private AcquireReply acquireFenced(OwnerToken token) {
         assumeFencingTokens();
-        return block(store().acquire(key, token, LONG, Fencing.minting(LONG), TIMEOUT)).reply();
+        return block(store().acquire(key, token, LONG, minting(LONG), TIMEOUT)).reply();
     }
 
     private OwnedReply prolongFenced(String value, long fencingToken, Duration expiry) {
@@ -268,7 +270,7 @@ public abstract class LockStoreContract {
     }
 
     private AcquireReply acquire(OwnerToken token) {
-        return block(store().acquire(key, token, LONG, TIMEOUT)).reply();
+        return block(store().acquire(key, token, LONG, null, TIMEOUT)).reply();
     }
 
     private TakeReply take(String value) {
@@ -284,7 +286,7 @@ public abstract class LockStoreContract {
     }
 
     private OwnedReply prolong(String value, Duration expiry) {
-        return block(store().prolong(key, value, expiry, TIMEOUT)).reply();
+        return block(store().prolong(key, value, expiry, null, TIMEOUT)).reply();
     }
 
     private String value() {

@@ -29,6 +29,16 @@ class TimerTest {
     }
 
     @Test
+    void taskForADisposedSchedulerIsDropped() {
+        VirtualTimeScheduler scheduler = VirtualTimeScheduler.create();
+        scheduler.dispose();
+
+        new Timer(scheduler, () -> started.complete(null), SOON).dispose();
+
+        assertThat(started).isNotDone();
+    }
+
+    @Test
     void taskThatHasStartedIsNotInterrupted() throws Exception {
         assertThat(interrupts(Time.SYSTEM.schedule(this::compute, SOON))).isFalse();
     }

@@ -8,6 +8,8 @@ import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.TakeReply;
+import io.redislock.reactor.internal.overload.Window;
+import io.redislock.reactor.internal.overload.Windowed;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.InspectionStore;
@@ -15,7 +17,6 @@ import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.QueueStore;
 import io.redislock.reactor.internal.store.StoreFailure;
-import io.redislock.reactor.internal.store.Window;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -42,7 +43,7 @@ import reactor.core.publisher.Mono;
  * </pre>
  * A majority has the whole timeout. The others then have a quarter of it, which leaves time for another attempt.
  */
-public final class QuorumLockStore implements LockStore {
+public final class QuorumLockStore implements LockStore, Windowed {
 
     private static final int SHARE_OF_TIMEOUT = 4;
     /** Many round trips, on a local network. */
@@ -306,18 +307,17 @@ public final class QuorumLockStore implements LockStore {
     }
 
     @Override
-    public Optional<String> whyNoFencingTokens() {
-        return Optional.of("independent servers cannot mint tokens that always grow");
-    }
-
-    @Override
     public @Nullable String whyUnsupported(LockOptions options) {
         if (options.permits().isPresent()) {
             return "permits() is not available with Redlock: holders can have different majorities, so together they "
                     + "can exceed a limit that each server keeps";
         }
-        return !RequiredReplicas.any(options) ? null : RequiredReplicas.of(options).option()
-                + " is not available with Redlock, which relies on independent servers instead of replicas";
+        if (RequiredReplicas.any(options)) {
+            return RequiredReplicas.of(options).option()
+                    + " is not available with Redlock, which relies on independent servers instead of replicas";
+        }
+        return options.isFenced()
+                ? "fenced() cannot be had here: independent servers cannot mint tokens that always grow" : null;
     }
 
     /** The value that a majority holds. */

@@ -93,7 +93,7 @@ class OutboxTest {
         cycles(1, 1); // so that the server knows the scripts
         LockKey key = freshKey();
         OwnerToken token = tokens.next();
-        store.acquire(key, token, LIFE, TIMEOUT).block(Await.PATIENCE);
+        store.acquire(key, token, LIFE, null, TIMEOUT).block(Await.PATIENCE);
         for (int i = 0; i < 50; i++) {
             OwnerToken next = tokens.next();
             String last = token.value();
@@ -102,7 +102,7 @@ class OutboxTest {
             // On the event loop, as the release of work that Redis has answered.
             Boolean handedOn = store.query(key, TIMEOUT).flatMap(value -> {
                 List<Mono<Boolean>> answers = together(store.release(key, last, TIMEOUT).map(answer -> true),
-                        store.acquire(key, next, LIFE, TIMEOUT).map(answer -> answer.reply().acquired()));
+                        store.acquire(key, next, LIFE, null, TIMEOUT).map(answer -> answer.reply().acquired()));
                 return Flux.concat(answers).all(done -> done);
             }).block(Await.PATIENCE);
 
@@ -146,7 +146,7 @@ class OutboxTest {
 
         int calls = 10_000;
         Long ended = Flux.range(0, calls)
-                .flatMap(i -> broken.acquire(freshKey(), tokens.next(), LIFE, TIMEOUT)
+                .flatMap(i -> broken.acquire(freshKey(), tokens.next(), LIFE, null, TIMEOUT)
                         .map(answer -> answer.reply().acquired())
                         .onErrorReturn(StoreFailure.class, false), 64)
                 .count()
@@ -165,13 +165,13 @@ class OutboxTest {
                 List<Mono<Boolean>> others = new ArrayList<>();
                 for (int i = 0; i < 40; i++) {
                     LockKey key = freshKey();
-                    Mono<Boolean> one = store.acquire(key, tokens.next(), LIFE, TIMEOUT)
+                    Mono<Boolean> one = store.acquire(key, tokens.next(), LIFE, null, TIMEOUT)
                             .map(answer -> answer.reply().acquired());
                     others.add(subscribed(one));
                 }
                 LockKey key = freshKey();
                 cancelled.add(key);
-                store.acquire(key, tokens.next(), LIFE, TIMEOUT).subscribe().dispose();
+                store.acquire(key, tokens.next(), LIFE, null, TIMEOUT).subscribe().dispose();
                 return Flux.merge(others).count();
             })).block(Await.PATIENCE);
 
@@ -193,14 +193,14 @@ class OutboxTest {
         });
 
         Long acquired = Flux.range(0, 200)
-                .flatMap(i -> small.acquire(freshKey(), tokens.next(), LIFE, TIMEOUT)
+                .flatMap(i -> small.acquire(freshKey(), tokens.next(), LIFE, null, TIMEOUT)
                         .onErrorResume(StoreFailure.class, refused -> Mono.empty()), 200)
                 .count()
                 .block(Await.PATIENCE);
 
         assertThat(acquired).isEqualTo(200);
-        assertThat(small.acquire(freshKey(), tokens.next(), LIFE, TIMEOUT).block(Await.PATIENCE).reply().acquired())
-                .isTrue();
+        assertThat(small.acquire(freshKey(), tokens.next(), LIFE, null, TIMEOUT).block(Await.PATIENCE).reply()
+                .acquired()).isTrue();
     }
 
     @Test
@@ -211,7 +211,7 @@ class OutboxTest {
         other.shutdown(Duration.ZERO, Duration.ofSeconds(5));
 
         Long failed = Flux.range(0, 100)
-                .flatMap(i -> orphaned.acquire(freshKey(), tokens.next(), LIFE, Duration.ofMillis(500))
+                .flatMap(i -> orphaned.acquire(freshKey(), tokens.next(), LIFE, null, Duration.ofMillis(500))
                         .map(answer -> 0)
                         .onErrorReturn(StoreFailure.class, 1), 100)
                 .filter(one -> one == 1)
@@ -226,7 +226,7 @@ class OutboxTest {
     }
 
     private Mono<Boolean> acquire() {
-        return store.acquire(freshKey(), tokens.next(), LIFE, TIMEOUT).map(answer -> answer.reply().acquired());
+        return store.acquire(freshKey(), tokens.next(), LIFE, null, TIMEOUT).map(answer -> answer.reply().acquired());
     }
 
     private void cycles(int inFlight, int count) {
@@ -234,7 +234,7 @@ class OutboxTest {
                 .flatMap(i -> {
                     LockKey key = LockKey.of("", "cycle:" + i % inFlight);
                     OwnerToken token = tokens.next();
-                    return store.acquire(key, token, LIFE, TIMEOUT)
+                    return store.acquire(key, token, LIFE, null, TIMEOUT)
                             .then(Mono.defer(() -> store.release(key, token.value(), TIMEOUT)));
                 }, inFlight)
                 .blockLast(Await.PATIENCE);

@@ -371,7 +371,7 @@ class QuorumMinorityTest {
         acquire(PATIENT);
         third.delete("key");
         third.faults(Fault.RESENT, Fault.LATE); // the prolongation, and what sets the key again
-        assertThat(reply(quorum.prolong(KEY, token.value(), LONG, IMPATIENT))).isEqualTo(OwnedReply.DONE);
+        assertThat(reply(quorum.prolong(KEY, token.value(), LONG, null, IMPATIENT))).isEqualTo(OwnedReply.DONE);
 
         assertThat(release()).isEqualTo(OwnedReply.DONE);
         third.runLate();
@@ -384,7 +384,7 @@ class QuorumMinorityTest {
     }
 
     private AcquireReply acquire(Duration timeout) {
-        return reply(quorum.acquire(KEY, token, LONG, timeout));
+        return reply(quorum.acquire(KEY, token, LONG, null, timeout));
     }
 
     private TakeReply take(Duration timeout) {
@@ -396,7 +396,7 @@ class QuorumMinorityTest {
     }
 
     private OwnedReply prolong() {
-        return reply(quorum.prolong(KEY, token.value(), LONG, PATIENT));
+        return reply(quorum.prolong(KEY, token.value(), LONG, null, PATIENT));
     }
 
     private String query() {

@@ -1,12 +1,12 @@
-package io.redislock.reactor.internal.store;
+package io.redislock.reactor.internal.overload;
 
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.operator.Steps;
+import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.List;
-import java.util.Objects;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
@@ -63,7 +63,7 @@ public final class Window {
     /** A window for commands that go to all of these single servers. */
     public static Window across(List<LockStore> servers, Time time) {
         LockKey any = LockKey.of("", "any");
-        return servers.stream().map(server -> server.window(any)).filter(Objects::nonNull)
+        return servers.stream().filter(Windowed.class::isInstance).map(server -> ((Windowed) server).window(any))
                 .reduce(new Window(time), (one, other) -> new Window(time,
                         Math.min(one.size.largest(), other.size.largest()),
                         task -> one.reader.execute(() -> other.reader.execute(task))));

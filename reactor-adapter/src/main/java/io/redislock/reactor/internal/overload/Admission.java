@@ -1,8 +1,11 @@
-package io.redislock.reactor.internal.store;
+package io.redislock.reactor.internal.overload;
 
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
+import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.store.Unavailable;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Exceptions;
 import reactor.util.context.ContextView;
@@ -76,7 +79,8 @@ public final class Admission {
      * @param contended whether other calls or processes wait for its outcome too
      */
     public void send(Ticket ticket, LockKey key, Origin origin, boolean contended) {
-        ticket.enter(store.window(key), contended || origin != Origin.NEW_WORK);
+        Window window = store instanceof Windowed servers ? servers.window(key) : null;
+        ticket.enter(window, contended || origin != Origin.NEW_WORK);
     }
 
     /** How many calls may be made early, to save round trips, without crowding out others. Can be negative. */

@@ -1,9 +1,9 @@
-package io.redislock.reactor.internal.store;
+package io.redislock.reactor.internal.overload;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.LockListener;
-import io.redislock.reactor.internal.store.Admission.Origin;
+import io.redislock.reactor.internal.overload.Admission.Origin;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 

@@ -1,9 +1,9 @@
-package io.redislock.reactor.internal.store;
+package io.redislock.reactor.internal.overload;
 
+import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Deadline;
 import java.time.Duration;
 import java.util.Objects;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -46,15 +46,9 @@ public abstract class Ticket extends Deadline {
      */
     final void enter(@Nullable Window through, boolean urgent) {
         window = through;
-        try {
-            if (through != null && !through.enter(this, urgent)) {
-                return;
-            }
-        } catch (RejectedExecutionException shutDown) { // there are no timers any more
-            notSent(shutDown);
-            return;
+        if (through == null || through.enter(this, urgent)) {
+            send(timeout);
         }
-        send(timeout);
     }
 
     /** For how long the server has stalled while the command queued. */

@@ -1,5 +1,6 @@
-package io.redislock.reactor.internal.store;
+package io.redislock.reactor.internal.overload;
 
+import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.support.ReactorTimers;
 import io.redislock.reactor.support.VirtualTime;
 import java.time.Duration;

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.store;
+package io.redislock.reactor.internal.overload;
 
 import org.jspecify.annotations.Nullable;
 

@@ -1,8 +1,8 @@
-package io.redislock.reactor.internal.store;
+package io.redislock.reactor.internal.overload;
 
 import io.redislock.LockListener;
-import io.redislock.reactor.internal.store.Admission.Origin;
-import io.redislock.reactor.internal.store.Admission.Slot;
+import io.redislock.reactor.internal.overload.Admission.Origin;
+import io.redislock.reactor.internal.overload.Admission.Slot;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;

@@ -1,0 +1,8 @@
+/**
+ * What happens when calls arrive faster than Redis answers. {@code Admission} limits the pending calls of this process,
+ * and a {@code Window} limits the acquisitions in flight to one server. Renewals and releases bypass both.
+ */
+@NullMarked
+package io.redislock.reactor.internal.overload;
+
+import org.jspecify.annotations.NullMarked;
