@@ -1,5 +1,6 @@
 package io.redislock.reactor.protocol;
 
+import io.lettuce.core.AclCategory;
 import io.lettuce.core.AclSetuserArgs;
 import io.lettuce.core.ClientOptions;
 import io.lettuce.core.codec.StringCodec;
@@ -60,6 +61,25 @@ class ConditionalDeleteTest {
         cycles(locks);
 
         assertThat(FIXTURE.redis().info("errorstats").contains("NOPERM:count=1\r")).isEqualTo(serverHasOne());
+    }
+
+    @Test
+    void permissionThatIsGrantedLaterIsUsed() {
+        FIXTURE.redis().aclSetuser("late", AclSetuserArgs.Builder.on().addPassword("secret").allKeys().allCommands()
+                .removeCategory(AclCategory.STRING).addCommand(CommandType.SET).addCommand(CommandType.GET));
+        ReactiveRedisLocks locks = FIXTURE.locks(FIXTURE.client(
+                FIXTURE.server().uri().replace("://", "://late:secret@"), ClientOptions.create()), same -> same);
+        FIXTURE.resetStats();
+        cycles(locks);
+        assertThat(FIXTURE.calls("delex") + FIXTURE.calls("delifeq")).isZero();
+
+        FIXTURE.redis().aclSetuser("late", AclSetuserArgs.Builder.allCommands());
+
+        Await.until("releases need no script, if the server can do without", () -> {
+            FIXTURE.resetStats();
+            cycles(locks);
+            return FIXTURE.scriptCalls() == (serverHasOne() ? 0 : 5);
+        });
     }
 
     @ParameterizedTest

@@ -10,6 +10,7 @@ import io.lettuce.core.cluster.ClusterClientOptions;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.lettuce.core.protocol.CommandType;
 import io.lettuce.core.protocol.ProtocolVersion;
+import io.lettuce.core.pubsub.RedisPubSubAdapter;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockScript;
 import io.redislock.reactor.ReactiveRedisLocks;
@@ -18,12 +19,14 @@ import io.redislock.reactor.support.LocksFixture;
 import io.redislock.reactor.support.LongWait;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.FaultProxy;
 import io.redislock.testsupport.RedisCluster;
 import io.redislock.testsupport.RedisServer;
 import io.redislock.testsupport.ReplicatedRedis;
 import io.redislock.testsupport.Sentinels;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -68,14 +71,22 @@ class PubSubTest {
                 .map(protocol -> LongWait.parked(locks(server.uri(), protocol), KEY)).toList();
         Await.until("two listen to their predecessors",
                 () -> deployment.at(server).pubsubChannels("*:redislock-queue-*").size() == 2);
-        deployment.at(server).configResetstat();
+        AtomicInteger messages = new AtomicInteger();
+        var listener = deployment.own(RedisClient.create(server.uri())).connectPubSub();
+        listener.addListener(new RedisPubSubAdapter<>() {
+            @Override
+            public void message(String pattern, String channel, String message) {
+                messages.addAndGet(channel.startsWith("redislock:" + KEY) ? 1 : 0);
+            }
+        });
+        listener.sync().psubscribe("redislock:*");
 
         held.release().block(Await.PATIENCE);
 
         waits.forEach(LongWait::endWithALock);
-        assertThat(deployment.at(server).info("commandstats")).as("four releases and three places")
-                .contains("cmdstat_publish:calls=7,");
         Await.until("all have unsubscribed", () -> deployment.at(server).pubsubChannels().isEmpty());
+        listener.sync().ping();
+        assertThat(messages).as("four releases and three places").hasValue(7);
     }
 
     @Test
@@ -139,7 +150,11 @@ class PubSubTest {
     @Test
     void subscriptionsFitABoundedRequestQueue() {
         RedisServer server = deployment.own(RedisServer.start(UNTRACKED));
-        RedisClient client = deployment.own(RedisClient.create(server.uri()));
+        FaultProxy proxy = deployment.own(FaultProxy.to(server));
+        AtomicInteger subscriptions = new AtomicInteger();
+        proxy.answerWithError("ERR never", false, command -> command.matches("SUBSCRIBE redislock:" + KEY + "\\d+")
+                && subscriptions.incrementAndGet() < 0);
+        RedisClient client = deployment.own(RedisClient.create(proxy.uri()));
         client.setOptions(ClientOptions.builder().requestQueueSize(16).build());
         ReactiveRedisLocks locks = listening(ReactiveRedisLocks.builder(client));
         List<String> keys = IntStream.range(0, 600).mapToObj(i -> KEY + i).toList();
@@ -152,7 +167,7 @@ class PubSubTest {
         waits.forEach(LongWait::giveUp);
         Await.until("it has unsubscribed", () -> redis.pubsubChannels().isEmpty());
 
-        assertThat(redis.info("commandstats")).contains("cmdstat_subscribe:calls=600,", "cmdstat_unsubscribe:");
+        assertThat(subscriptions).hasValue(600);
         assertThat(locks.notifications()).startsWith("Pub/Sub");
         assertThat(redis.info("stats").lines()).contains("total_connections_received:0");
     }
@@ -174,9 +189,10 @@ class PubSubTest {
     /** Only the plain script is cached, and no other can be loaded. */
     @Test
     void rejectedScriptIsReplacedByThePlainOne() {
-        RedisServer server = deployment.own(RedisServer.start(UNTRACKED + " -eval"));
+        RedisServer server = deployment.own(RedisServer.start(UNTRACKED));
         Stream.of(LockScript.values()).forEach(script -> deployment.at(server).scriptLoad(script.source()));
         ReactiveRedisLocks locks = locks(server.uri(), ProtocolVersion.RESP3);
+        deployment.run(server, CommandType.ACL, "SETUSER default -eval");
 
         assertThat(locks.acquire(KEY).flatMap(RedisLock::release).block(Await.PATIENCE)).isTrue();
 

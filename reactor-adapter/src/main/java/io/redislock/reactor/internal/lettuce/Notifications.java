@@ -39,7 +39,7 @@ record Notifications(Connections connections) {
                 .doOnNext(accepted -> pubSub.scriptAccepted())
                 .onErrorResume(StoreFailure.class, failure -> !pubSub.mayRejectScripts(failure.getCause())
                         ? Mono.error(failure)
-                        : after(failure, silently).doOnNext(accepted -> pubSub.refused(failure)));
+                        : after(failure, silently).doOnNext(accepted -> pubSub.scriptRefused(failure)));
     }
 
     /** A second command for the same change. If the first may have run, it counts as a copy of that. */

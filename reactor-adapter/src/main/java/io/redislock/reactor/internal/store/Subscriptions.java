@@ -2,9 +2,11 @@ package io.redislock.reactor.internal.store;
 
 import io.redislock.reactor.internal.time.Time;
 import java.util.HashMap;
+import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
@@ -76,6 +78,22 @@ public final class Subscriptions {
     /** Whether a further key can be subscribed to. */
     public synchronized boolean hasRoom() {
         return open && byKey.size() < MOST;
+    }
+
+    public synchronized boolean isEmpty() {
+        return byKey.isEmpty();
+    }
+
+    /** Notes the confirmations that are outstanding now, and returns a test of whether one of them still is. */
+    public synchronized BooleanSupplier outstanding() {
+        Map<Subscription, State> before = new IdentityHashMap<>();
+        byKey.values().stream().filter(each -> each.state != State.JOINED)
+                .forEach(each -> before.put(each, each.state));
+        return () -> {
+            synchronized (this) {
+                return byKey.values().stream().anyMatch(each -> before.get(each) == each.state);
+            }
+        };
     }
 
     /** To be called after the reply was delivered, when callers that do not wait have left. */

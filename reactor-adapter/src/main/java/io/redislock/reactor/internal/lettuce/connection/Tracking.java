@@ -10,11 +10,15 @@ import io.lettuce.core.protocol.ProtocolVersion;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.lettuce.pubsub.PubSub;
 import io.redislock.reactor.internal.store.KeyWatcher;
+import io.redislock.reactor.internal.time.Fallback;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 
 /**
@@ -26,25 +30,22 @@ import reactor.core.publisher.Mono;
  * tracking can be switched on again. So once it is on, any key may have changed in between:
  * <pre>
  *   connected ---TRACKING---> OK: watching, and any key may have changed
- *             ---TRACKING---> refused: {@link PubSub} instead, until the next connection
- *             ---TRACKING---> an error that says nothing: {@link PubSub} meanwhile, and again after growing pauses
- *             ---TRACKING---> no answer, or the server is busy: once more
+ *             ---TRACKING---> refused: {@link PubSub} meanwhile, and again after growing pauses
+ *             ---TRACKING---> no answer, or the server is busy: again after growing pauses
  *   disconnected: not watching
  * </pre>
  */
 final class Tracking implements PushListener {
 
-    private static final Duration AGAIN_AFTER = Duration.ofSeconds(1);
-    private static final int MOST_DOUBLINGS = 6;
+    private static final Duration FIRST_PAUSE = Duration.ofSeconds(1);
     private static final String INVALIDATE = "invalidate";
 
     private final KeyWatcher watcher;
     private final Predicate<String> keys;
     private final PubSub fallback;
     private final Supplier<Mono<Void>> sessionEnd;
+    private final Disposable.Swap switchingOn = Disposables.swap();
     private volatile boolean watching;
-    /** Counts connects and disconnects, so that a delayed attempt for an earlier connection is dropped. */
-    private volatile int connections;
 
     /** @param keys that the server of this connection has */
     Tracking(KeyWatcher watcher, Predicate<String> keys, PubSub fallback, Supplier<Mono<Void>> sessionEnd) {
@@ -67,11 +68,15 @@ final class Tracking implements PushListener {
     void connected(StatefulRedisConnection<String, String> connection) {
         connection.removeListener(this); // it is the same one after a reconnect
         connection.addListener(this);
-        switchOn(connection, ++connections, 0);
+        switchingOn.update(switchOn(connection).subscribe(ok -> {
+            watching = true;
+            fallback.stop();
+            watcher.mayHaveChanged(keys);
+        }));
     }
 
     void disconnected() {
-        connections++;
+        switchingOn.update(Disposables.disposed());
         watching = false;
         watcher.unwatched(keys);
     }
@@ -89,32 +94,21 @@ final class Tracking implements PushListener {
         }
     }
 
-    /** @param errors how many error replies this connection has had to it */
-    private void switchOn(StatefulRedisConnection<String, String> connection, int forConnection, int errors) {
-        if (forConnection != connections) {
-            return;
-        }
+    /** Emits if the server agrees while this socket lives. */
+    private Mono<String> switchOn(StatefulRedisConnection<String, String> connection) {
         if (!speaksResp3(connection)) {
-            fallBack("it requires RESP3"); // the server would accept the command and then push nothing
-            return;
+            fallBack("it requires RESP3", connection); // the server would accept the command and then push nothing
+            return Mono.empty();
         }
-        Endpoint.commands(connection).clientTracking(TrackingArgs.Builder.enabled().noloop()).subscribe(ok -> {
-            if (forConnection == connections) {
-                watching = true;
-                fallback.stop();
-                watcher.mayHaveChanged(keys);
-            }
-        }, failure -> {
-            RedisError kind = RedisError.of(failure);
-            boolean error = WriteProbe.isInconclusive(failure);
-            if (error && errors == 0) {
-                fallBack(failure.getMessage() + (kind == RedisError.DENIED ? ". Grant +client|tracking" : ""));
-            }
-            if ((!error || kind == RedisError.OTHER) && connection.isOpen()) {
-                Time.SYSTEM.schedule(() -> switchOn(connection, forConnection, error ? errors + 1 : errors),
-                        AGAIN_AFTER.multipliedBy(1L << Math.min(errors, MOST_DOUBLINGS)));
-            }
-        });
+        AtomicBoolean refusedBefore = new AtomicBoolean();
+        return Mono.defer(() -> Endpoint.commands(connection).clientTracking(TrackingArgs.Builder.enabled().noloop()))
+                .doOnError(failure -> WriteProbe.isInconclusive(failure) && !refusedBefore.getAndSet(true),
+                        refusal -> fallBack(refusal.getMessage()
+                                + (RedisError.of(refusal) == RedisError.DENIED ? ". Grant +client|tracking" : ""),
+                                connection))
+                .onErrorComplete(failure -> !connection.isOpen())
+                .retryWhen(new Fallback(Time.SYSTEM, FIRST_PAUSE).retry())
+                .takeUntilOther(sessionEnd.get());
     }
 
     /** Whether client and server have agreed on RESP3, which clients try by default. */
@@ -124,9 +118,9 @@ final class Tracking implements PushListener {
                         && known.getConnectionState().getNegotiatedProtocolVersion() == ProtocolVersion.RESP2);
     }
 
-    private void fallBack(String reason) {
+    private void fallBack(String reason, StatefulRedisConnection<String, String> connection) {
         watching = false;
-        fallback.start(reason, sessionEnd.get());
+        fallback.start(reason, Endpoint.commands(connection), sessionEnd.get());
         watcher.unwatched(keys);
         watcher.mayHaveChanged(keys);
     }

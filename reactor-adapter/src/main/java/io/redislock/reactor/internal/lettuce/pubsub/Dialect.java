@@ -1,8 +1,15 @@
 package io.redislock.reactor.internal.lettuce.pubsub;
 
+import io.lettuce.core.RedisCommandExecutionException;
+import io.lettuce.core.ScriptOutputType;
+import io.lettuce.core.api.reactive.RedisReactiveCommands;
 import io.lettuce.core.pubsub.api.reactive.RedisPubSubReactiveCommands;
 import io.redislock.reactor.internal.lettuce.command.PublishingScript;
+import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.lettuce.command.SameSlot;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
 import reactor.core.publisher.Mono;
 
 /** The two kinds of Pub/Sub, and their channel names, which are protocol shared with other releases. */
@@ -16,6 +23,7 @@ enum Dialect {
 
     private final String publish;
     private final String commands;
+    private final Map<String, PublishingScript> scripts = new ConcurrentHashMap<>();
 
     Dialect(String publish, String commands) {
         this.publish = publish;
@@ -31,7 +39,7 @@ enum Dialect {
     }
 
     PublishingScript publishing(String script) {
-        return new PublishingScript(script, publish);
+        return scripts.computeIfAbsent(script, body -> new PublishingScript(body, publish));
     }
 
     /** As ACL rules. */
@@ -41,6 +49,16 @@ enum Dialect {
 
     Mono<Long> publish(RedisPubSubReactiveCommands<String, String> redis, String key) {
         return this == SHARDED ? redis.spublish(channelOf(key), "") : redis.publish(channelOf(key), "");
+    }
+
+    /** Publishes as releases do. A script without keys needs no permission for one, but some servers insist on one. */
+    Mono<Void> publishFromScript(RedisReactiveCommands<String, String> redis, String key) {
+        Function<String[], Mono<Void>> script = keys -> redis.eval("return redis.call('" + publish + "', ARGV[1], '')",
+                ScriptOutputType.INTEGER, keys, channelOf(key)).then();
+        return script.apply(new String[0]).onErrorResume(
+                failure -> failure instanceof RedisCommandExecutionException
+                        && RedisError.of(failure) == RedisError.OTHER,
+                keyless -> script.apply(new String[] {key}));
     }
 
     Mono<Void> subscribe(RedisPubSubReactiveCommands<String, String> redis, String key) {

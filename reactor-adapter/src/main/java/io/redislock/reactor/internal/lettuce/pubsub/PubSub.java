@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.lettuce.pubsub;
 
 import io.lettuce.core.RedisCommandExecutionException;
 import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.api.reactive.RedisReactiveCommands;
 import io.lettuce.core.pubsub.StatefulRedisPubSubConnection;
 import io.redislock.reactor.internal.lettuce.command.PublishingScript;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
@@ -9,11 +10,11 @@ import io.redislock.reactor.internal.lettuce.command.ScriptOutput;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.Subscriptions;
+import io.redislock.reactor.internal.time.Fallback;
 import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
-import java.util.Map;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.HexFormat;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
@@ -22,32 +23,30 @@ import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
-import reactor.util.retry.Retry;
 
 /**
  * Pub/Sub on one server, for as long as its main connection goes without tracking. A {@link Subscriber} that fails is
  * replaced after a pause, and waiters poll meanwhile. Publishing goes on, because other processes may be listening.
- * A refusal ends both until the next main connection.
+ * After a refusal it waits for a subscriber that works, or each key's channel would get an entry in {@code ACL LOG}.
  */
 public final class PubSub {
 
-    private static final Retry RECONNECT = Retry.backoff(Long.MAX_VALUE, Duration.ofMillis(100))
-            .maxBackoff(Duration.ofMinutes(1)).transientErrors(true).filter(failure -> !isRefusal(failure))
-            .scheduler(Time.SYSTEM.timers());
-    private static final Log LOG = Log.of(PubSub.class);
+    /** A subscriber that fails sooner has not shown that the cause of the last failure is over. */
+    private static final Duration STABLE = Duration.ofSeconds(3);
 
-    private record Publishing(Dialect dialect, Map<String, PublishingScript> scripts) {
-    }
+    private static final Log LOG = Log.of(PubSub.class);
 
     private final Mono<StatefulRedisConnection<String, String>> connecting;
     private final boolean cluster;
     private final KeyWatcher watcher;
     private final Predicate<String> keys;
-    private final String sender = Long.toHexString(ThreadLocalRandom.current().nextLong());
+    private final String sender = HexFormat.of().toHexDigits(ThreadLocalRandom.current().nextLong());
     private final Disposable.Swap listening = Disposables.swap();
     private final AtomicReference<String> logged = new AtomicReference<>("");
 
-    private volatile @Nullable Publishing publishing;
+    private volatile Dialect dialect = Dialect.CLASSIC;
+    private volatile boolean publishing;
+    private volatile @Nullable Subscriber subscriber;
     private volatile @Nullable Subscriptions subscriptions;
     private volatile Mono<Void> closed = Mono.empty();
     private volatile @Nullable String whyUntracked;
@@ -66,28 +65,37 @@ public final class PubSub {
         this.keys = keys;
     }
 
-    /** @param until completes when the main connection ends */
-    public void start(String whyUntracked, Mono<Void> until) {
+    /**
+     * @param main the commands of the main connection
+     * @param until completes when that connection ends
+     */
+    public void start(String whyUntracked, RedisReactiveCommands<String, String> main, Mono<Void> until) {
         this.whyUntracked = whyUntracked;
         this.obstacle = "not connected";
         this.scriptAccepted = false;
-        Flux<Subscriptions> preferred = !cluster ? listen(Dialect.CLASSIC) : listen(Dialect.SHARDED).onErrorResume(
-                failure -> RedisError.of(failure) == RedisError.UNSUPPORTED, unknown -> listen(Dialect.CLASSIC));
-        Disposable started = preferred.doOnError(failure -> !isRefusal(failure), this::failed)
-                .retryWhen(RECONNECT)
-                .subscribe(this::connected, this::refused);
+        this.publishing = true;
+        Flux<Subscriptions> preferred = !cluster ? listen(Dialect.CLASSIC, main) : listen(Dialect.SHARDED, main)
+                .onErrorResume(failure -> RedisError.of(failure) == RedisError.UNSUPPORTED,
+                        unknown -> listen(Dialect.CLASSIC, main));
+        Fallback polling = new Fallback(Time.SYSTEM);
+        Disposable started = preferred.flatMap(working -> Time.SYSTEM.delay(STABLE))
+                .doOnError(this::failed)
+                .retryWhen(polling.retry())
+                .subscribe(stable -> polling.succeeded());
         listening.update(started);
         until.subscribe(null, null, started::dispose);
     }
 
-    private Flux<Subscriptions> listen(Dialect dialect) {
-        return Flux.usingWhen(connecting.map(connection -> new Subscriber(
-                        (StatefulRedisPubSubConnection<String, String>) connection, dialect, sender, watcher, keys)),
-                        Subscriber::listen, subscriber -> Mono.fromRunnable(() -> closed = subscriber.close()))
-                .doFirst(() -> publishing = new Publishing(dialect, new ConcurrentHashMap<>()));
+    private Flux<Subscriptions> listen(Dialect dialect, RedisReactiveCommands<String, String> main) {
+        return Flux.usingWhen(connecting.map(connection -> subscriber = new Subscriber(
+                        (StatefulRedisPubSubConnection<String, String>) connection, main, dialect, sender, watcher,
+                        keys)), Subscriber::listen, ended -> Mono.fromRunnable(() -> closed = ended.close()))
+                .doFirst(() -> this.dialect = dialect)
+                .doOnNext(this::connected);
     }
 
     private void connected(Subscriptions working) {
+        publishing = true;
         subscriptions = working;
         obstacle = "not connected";
         working.open();
@@ -96,20 +104,25 @@ public final class PubSub {
 
     /** A connection that has worked is normally back at once, which is not worth a line. */
     private void failed(Throwable failure) {
-        obstacle = String.valueOf(failure.getMessage());
-        if (subscriptions == null) {
+        boolean hadWorked = subscriptions != null;
+        subscriptions = null;
+        obstacle = failure.getMessage()
+                + (RedisError.of(failure) == RedisError.DENIED ? ". Grant " + dialect.permissions() : "");
+        if (isRefusal(failure)) {
+            publishing = false;
+        }
+        if (!hadWorked || !publishing) {
             log("polling");
         }
-        subscriptions = null;
     }
 
-    /** The server does not allow Pub/Sub, or no script that publishes. */
-    public void refused(Throwable refusal) {
-        Publishing last = publishing;
-        obstacle = refusal.getMessage() + (last != null && RedisError.of(refusal) == RedisError.DENIED
-                ? ". Grant " + last.dialect.permissions() : "");
-        stop();
-        log("polling");
+    /** The server has refused a script that publishes, and has run the same without publishing. */
+    public void scriptRefused(Throwable refusal) {
+        publishing = false;
+        Subscriber present = subscriber;
+        if (present != null) {
+            present.fail(refusal);
+        }
     }
 
     /** Whether this is an error reply that says that a command is unknown or forbidden. */
@@ -133,7 +146,7 @@ public final class PubSub {
 
     public void stop() {
         listening.update(Disposables.disposed());
-        publishing = null;
+        publishing = false;
     }
 
     /** Stops for good, and returns what completes when the connection is closed. */
@@ -151,9 +164,9 @@ public final class PubSub {
     /** The script as a {@link PublishingScript}; {@code null} while nothing is published. */
     public <R> @Nullable StoreRequest<R> publishing(String script, String key, String[] values,
             ScriptOutput<R> output) {
-        Publishing present = publishing;
-        return present == null ? null : present.scripts.computeIfAbsent(script, present.dialect::publishing)
-                .request(key, values, output, present.dialect.channelOf(key), sender);
+        Dialect present = dialect;
+        return !publishing ? null
+                : present.publishing(script).request(key, values, output, present.channelOf(key), sender);
     }
 
     /** The mode, and what would improve it. */

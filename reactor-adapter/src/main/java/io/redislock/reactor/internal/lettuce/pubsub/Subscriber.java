@@ -3,15 +3,18 @@ package io.redislock.reactor.internal.lettuce.pubsub;
 import io.lettuce.core.RedisChannelHandler;
 import io.lettuce.core.RedisConnectionException;
 import io.lettuce.core.RedisConnectionStateListener;
+import io.lettuce.core.api.reactive.RedisReactiveCommands;
 import io.lettuce.core.pubsub.RedisPubSubAdapter;
 import io.lettuce.core.pubsub.StatefulRedisPubSubConnection;
 import io.lettuce.core.pubsub.api.reactive.RedisPubSubReactiveCommands;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.store.KeyWatcher;
+import io.redislock.reactor.internal.store.QueueStore;
 import io.redislock.reactor.internal.store.Subscriptions;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.function.BiFunction;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.stream.IntStream;
@@ -24,59 +27,108 @@ import reactor.core.publisher.Sinks;
  * resend the command on which a proxy has just hung up.
  *
  * <p>Confirmations and messages come through one listener, which keeps their order.
+ *
+ * <p>A process in the queue depends on messages, so it keeps checking that it hears its own, from a script on the main
+ * connection. A permission can be revoked, and some services accept what a script publishes and deliver nothing.
  */
 final class Subscriber extends RedisPubSubAdapter<String, String>
         implements Subscriptions.Channels, RedisConnectionStateListener {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
-    /** A connection that only listens would never notice that it is dead, and proxies close idle ones. */
-    private static final Duration HEARTBEAT = Duration.ofSeconds(15);
+    /** How often the check runs while there are subscriptions, and how long its message may take. */
+    private static final Duration CHECK = QueueStore.RENEWAL;
+    /** In periods of the check. An idle connection would never notice that it is dead, and proxies close idle ones. */
+    private static final int HEARTBEAT = 15;
     private static final int CANDIDATES = 4096;
     private static final int MOST_IN_FLIGHT = 256;
 
     private final StatefulRedisPubSubConnection<String, String> connection;
     private final RedisPubSubReactiveCommands<String, String> redis;
+    private final RedisReactiveCommands<String, String> main;
     private final Dialect dialect;
     private final String sender;
-    private final String unusedKey;
+    private final Predicate<String> keys;
     private final Subscriptions subscriptions;
     private final Sinks.One<Throwable> failure = Sinks.one();
     /** Queues a command, at most one for each subscription. There is none before {@link #listen}. */
     private volatile Consumer<Mono<Void>> commands = early -> { };
+    private volatile Sinks.Empty<Void> echo = Sinks.empty();
 
     /** @param sender the text of this process's own messages */
     @SuppressWarnings("deprecation") // the successor of reactive() needs Lettuce 7.8
-    Subscriber(StatefulRedisPubSubConnection<String, String> connection, Dialect dialect, String sender,
-            KeyWatcher watcher, Predicate<String> keys) {
+    Subscriber(StatefulRedisPubSubConnection<String, String> connection, RedisReactiveCommands<String, String> main,
+            Dialect dialect, String sender, KeyWatcher watcher, Predicate<String> keys) {
         this.connection = connection;
         this.redis = connection.reactive();
+        this.main = main;
         this.dialect = dialect;
         this.sender = sender;
-        this.unusedKey = IntStream.range(0, CANDIDATES).mapToObj(i -> sender + i).filter(keys).findFirst()
-                .orElse(sender);
+        this.keys = keys;
         this.subscriptions = new Subscriptions(this, watcher, keys, Time.SYSTEM);
         connection.addListener((RedisPubSubAdapter<String, String>) this);
         connection.addListener((RedisConnectionStateListener) this);
     }
 
-    /** Emits once the server has accepted all three commands, and fails when the connection is of no more use. */
+    /** Emits after the first check, and fails when the connection is of no more use. */
     Flux<Subscriptions> listen() {
-        Mono<Void> unsubscribe = call(unusedKey, dialect::unsubscribe);
-        Flux<Subscriptions> working = call(unusedKey, dialect::publish)
-                .then(call(unusedKey, dialect::subscribe))
-                .then(unsubscribe)
+        Flux<Void> furtherChecks = Flux.range(1, HEARTBEAT)
+                .concatMap(period -> Time.SYSTEM.delay(CHECK)
+                        .flatMap(tick -> period < HEARTBEAT && subscriptions.isEmpty() ? Mono.empty() : check()))
+                .repeat();
+        // Outside a script, a refusal says more exactly whether the command is unknown or forbidden.
+        Flux<Subscriptions> working = call(unusedKey(), dialect::publish)
+                .then(Mono.defer(this::check))
                 .thenReturn(subscriptions)
-                .concatWith(Time.SYSTEM.delay(HEARTBEAT).then(unsubscribe).repeat().then(Mono.empty()))
-                .doOnError(failure::tryEmitValue)
+                .concatWith(furtherChecks.then(Mono.empty()))
+                .doOnError(this::fail)
                 .onErrorComplete();
         return Flux.merge(sendCommands().then(Mono.empty()), working, failure.asMono().flatMap(Mono::error));
+    }
+
+    /** Of this server, so that its channel is too. */
+    private String unusedKey() {
+        return IntStream.range(0, CANDIDATES).mapToObj(i -> sender + i).filter(keys).findFirst().orElse(sender);
+    }
+
+    /**
+     * Subscribes, has a script publish, and waits for the message. That follows the confirmations of all earlier
+     * commands, so one that is missing then will never come: under RESP2, Lettuce takes the unasked notice that a slot
+     * has moved for the reply to the command in flight.
+     */
+    private Mono<Void> check() {
+        String key = unusedKey();
+        BooleanSupplier confirmationIsMissing = subscriptions.outstanding();
+        echo = Sinks.empty();
+        Mono<Void> heard = echo.asMono().timeout(CHECK, failing("the messages that scripts publish do not arrive"),
+                Time.SYSTEM.timers());
+        Mono<Void> confirmed = Mono.defer(() -> confirmationIsMissing.getAsBoolean()
+                ? failing("a subscription was not confirmed") : Mono.empty());
+        return inTurn().then(call(key, (pubSub, unused) -> dialect.subscribe(pubSub, key)
+                .then(Mono.defer(() -> dialect.publishFromScript(main, key)))
+                .then(heard)
+                .then(confirmed)
+                .then(dialect.unsubscribe(pubSub, key))));
+    }
+
+    /** Completes when the commands that are queued now have been sent. */
+    private Mono<Void> inTurn() {
+        return Mono.create(turn -> commands.accept(Mono.fromRunnable(turn::success)));
+    }
+
+    private static Mono<Void> failing(String reason) {
+        return Mono.error(() -> new RedisConnectionException(reason));
+    }
+
+    /** Ends {@link #listen}. */
+    void fail(Throwable cause) {
+        failure.tryEmitValue(cause);
     }
 
     /** Lettuce rejects commands beyond its {@code requestQueueSize}, which would end all subscriptions. */
     private Flux<Void> sendCommands() {
         int inFlight = Math.max(1, Math.min(MOST_IN_FLIGHT, connection.getOptions().getRequestQueueSize() / 2));
         return Flux.<Mono<Void>>create(queue -> commands = queue::next)
-                .flatMap(command -> command.doOnError(failure::tryEmitValue).onErrorComplete(), inFlight);
+                .flatMap(command -> command.doOnError(this::fail).onErrorComplete(), inFlight);
     }
 
     @Override
@@ -93,15 +145,19 @@ final class Subscriber extends RedisPubSubAdapter<String, String>
     private Mono<Void> call(String key,
             BiFunction<RedisPubSubReactiveCommands<String, String>, String, Mono<?>> command) {
         return Mono.defer(() -> command.apply(redis, key).then())
-                .timeout(TIMEOUT, Mono.error(() -> new RedisConnectionException("Redis does not answer")),
-                        Time.SYSTEM.timers())
+                .timeout(TIMEOUT, failing("Redis does not answer"), Time.SYSTEM.timers())
                 .onErrorResume(error -> RedisError.of(error).isRedirection(),
                         moved -> Mono.fromRunnable(() -> subscriptions.failed(key)));
     }
 
     @Override
     public void message(String channel, String message) {
-        subscriptions.message(dialect.keyOf(channel), sender.equals(message));
+        String key = dialect.keyOf(channel);
+        if (key.startsWith(sender)) {
+            echo.tryEmitEmpty();
+        } else {
+            subscriptions.message(key, sender.equals(message));
+        }
     }
 
     @Override
@@ -131,7 +187,7 @@ final class Subscriber extends RedisPubSubAdapter<String, String>
 
     @Override
     public void onRedisDisconnected(RedisChannelHandler<?, ?> handler) {
-        failure.tryEmitValue(new RedisConnectionException("the connection was closed"));
+        fail(new RedisConnectionException("the connection was closed"));
     }
 
     /** Begins to close, and returns what completes when that is done. */

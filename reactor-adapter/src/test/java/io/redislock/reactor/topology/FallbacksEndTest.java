@@ -1,0 +1,176 @@
+package io.redislock.reactor.topology;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.lettuce.core.ClientOptions;
+import io.lettuce.core.ConnectionFuture;
+import io.lettuce.core.MigrateArgs;
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.cluster.ClusterClientOptions;
+import io.lettuce.core.cluster.RedisClusterClient;
+import io.lettuce.core.cluster.SlotHash;
+import io.lettuce.core.codec.RedisCodec;
+import io.lettuce.core.protocol.CommandType;
+import io.lettuce.core.protocol.ProtocolVersion;
+import io.lettuce.core.pubsub.StatefulRedisPubSubConnection;
+import io.redislock.LockOptions;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.LocksFixture;
+import io.redislock.reactor.support.LongWait;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.RedisCluster;
+import io.redislock.testsupport.RedisServer;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+
+/** The library falls back while a server withholds something, says so, and returns without a reconnect. */
+@Tag("slow")
+class FallbacksEndTest {
+
+    private static final String UNTRACKED = "user default on nopass ~* &* +@all -client|tracking";
+    private static final String KEY = "orders";
+
+    @RegisterExtension
+    final Deployment deployment = new Deployment();
+
+    @Test
+    void permissionsThatAreGrantedLaterAreUsed() {
+        RedisServer server = deployment.own(RedisServer.start(UNTRACKED + " -@pubsub"));
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(server.uri()));
+        Await.until("Pub/Sub is refused", () -> locks.notifications().contains("Grant &redislock:*"));
+
+        deployment.run(server, CommandType.ACL, "SETUSER default +@pubsub");
+        awaitMode(locks, "Pub/Sub");
+        assertWakes(server, locks);
+
+        deployment.run(server, CommandType.ACL, "SETUSER default +client|tracking");
+        awaitMode(locks, "client tracking");
+        assertWakes(server, locks);
+    }
+
+    @Test
+    void queueIsUsedOnceItsKeysAreAllowed() {
+        RedisServer server = deployment.own(RedisServer.start("user locks on >secret +@all ~" + KEY));
+        ReactiveRedisLocks locks = deployment.locks(Deployment.as("locks", server.uri()));
+        deployment.at(server).set(KEY, "other");
+        deployment.own(locks.acquire(KEY, LocksFixture.PATIENT.waitAtMost(Duration.ofMillis(200))).repeat()
+                .subscribe()::dispose);
+        Await.until("the queue is refused", () -> deployment.at(server).aclLog().toString().contains("-queue-"));
+
+        deployment.run(server, CommandType.ACL, "SETUSER locks ~" + KEY + "*");
+
+        Await.until("it queues", () -> deployment.at(server).dbsize() > 1);
+    }
+
+    @Test
+    void permanentRefusalsLeaveOneEntryEachInTheAclLog() {
+        RedisServer server = deployment.own(RedisServer.start(UNTRACKED + " resetchannels"));
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(server.uri()));
+        Await.until("Pub/Sub is refused", () -> locks.notifications().contains("Grant &redislock:*"));
+        AtomicInteger keys = new AtomicInteger();
+
+        Await.until("both were tried three times", () -> {
+            Deployment.assertLockWorks(locks, KEY + keys.incrementAndGet());
+            return deployment.at(server).aclLog().stream().filter(entry -> (Long) entry.get("count") >= 3).count() > 1;
+        });
+
+        assertThat(deployment.at(server).aclLog()).hasSize(2)
+                .allSatisfy(entry -> assertThat((Long) entry.get("count")).isLessThan(15));
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void waitersLeaveTheirQueueWhenScriptsMayNoLongerPublish(ProtocolVersion protocol) {
+        RedisServer server = deployment.own(RedisServer.start(UNTRACKED));
+        RedisClient client = deployment.own(RedisClient.create(server.uri()));
+        client.setOptions(ClientOptions.builder().protocolVersion(protocol).build());
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client));
+        awaitMode(locks, "Pub/Sub");
+        deployment.at(server).set(KEY, "other");
+        LongWait wait = LongWait.parked(locks, KEY);
+        Await.until("it queues", () -> deployment.at(server).dbsize() > 1);
+
+        deployment.run(server, CommandType.ACL, "SETUSER default -publish");
+
+        Await.until("it polls and says why", () -> locks.notifications().matches("polling .*Grant .*\\+publish.*"));
+        Await.until("it has left the queue", () -> deployment.at(server).dbsize() == 1);
+        deployment.run(server, CommandType.ACL, "SETUSER default +publish");
+        awaitMode(locks, "Pub/Sub");
+        wait.giveUp();
+    }
+
+    /** Like a service whose proxy serves Pub/Sub itself, and knows nothing of what scripts publish. */
+    @Test
+    void modeIsPollingWhereMessagesOfScriptsDoNotArrive() {
+        RedisServer server = deployment.own(RedisServer.start(UNTRACKED));
+        RedisURI broker = RedisURI.create(deployment.own(RedisServer.start()).uri());
+        RedisClient client = deployment.own(new RedisClient(null, RedisURI.create(server.uri())) {
+            @Override
+            public <K, V> ConnectionFuture<StatefulRedisPubSubConnection<K, V>> connectPubSubAsync(
+                    RedisCodec<K, V> codec, RedisURI uri) {
+                return super.connectPubSubAsync(codec, broker);
+            }
+        });
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client));
+
+        Await.until("the mode is settled", () -> !locks.notifications().matches(".*(connecting|not connected).*"));
+
+        assertThat(locks.notifications()).startsWith("polling").contains("that scripts publish do not arrive");
+    }
+
+    /** Under RESP2, Lettuce takes the notice that a slot has moved for the reply to the command in flight. */
+    @Test
+    void subscriptionsAreMadeAgainAfterTheirSlotHasMovedBackAndForth() {
+        RedisCluster cluster = deployment.own(RedisCluster.start(2, 0, UNTRACKED));
+        RedisClusterClient client = deployment.own(RedisClusterClient.create(cluster.uris().get(0)));
+        client.setOptions(ClusterClientOptions.builder().protocolVersion(ProtocolVersion.RESP2).build());
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client));
+        awaitMode(locks, "Pub/Sub");
+        List<String> keys = IntStream.range(0, 200).mapToObj(i -> "{slot}" + i).toList();
+        keys.forEach(key -> deployment.at(cluster.masterOf(key)).set(key, "other"));
+        LockOptions options = LocksFixture.PATIENT.waitAtMost(LongWait.HOUR).maxRetryDelay(Duration.ofMillis(200));
+        deployment.own(Flux.fromIterable(keys).flatMap(key -> locks.withLock(key, options, lock -> Mono.empty())
+                .onErrorComplete().repeat()).subscribe()::dispose);
+
+        for (int move = 0; move < 12; move++) {
+            EmbeddedRedis target = Deployment.otherMaster(cluster, "{slot}");
+            cluster.beginMove("{slot}", target);
+            // REPLACE, because a redirect from the move before the last may create a key ahead of its migration.
+            var source = deployment.at(cluster.masterOf("{slot}"));
+            source.migrate(target.host(), target.port(), 0, 5000, MigrateArgs.Builder
+                    .keys(source.clusterGetKeysInSlot(SlotHash.getSlot("{slot}"), 10_000)).replace());
+            cluster.endMove("{slot}", target);
+        }
+
+        var master = deployment.at(cluster.masterOf("{slot}"));
+        Await.until("each key has its subscription", () -> master.pubsubShardChannels("redislock:{slot}*").stream()
+                .filter(channel -> !channel.contains("-queue-")).count() == keys.size());
+    }
+
+    private void assertWakes(RedisServer server, ReactiveRedisLocks locks) {
+        ReactiveRedisLocks rival = deployment.locks(RedisURI.create(server.uri()));
+        awaitMode(rival, locks.notifications().substring(0, 7));
+        for (List<ReactiveRedisLocks> pair : List.of(List.of(locks, rival), List.of(rival, locks))) {
+            RedisLock held = pair.get(0).acquireOrFail(KEY).block(Await.PATIENCE);
+            LongWait wait = LongWait.parked(pair.get(1), KEY);
+            held.release().block(Await.PATIENCE);
+            wait.endWithALock();
+        }
+    }
+
+    private static void awaitMode(ReactiveRedisLocks locks, String mode) {
+        Await.until("the mode is " + mode, () -> locks.notifications().startsWith(mode));
+    }
+}
