@@ -6,9 +6,10 @@ import io.redislock.reactor.internal.composed.Candidacy;
 import io.redislock.reactor.internal.composed.NestedCall;
 import io.redislock.reactor.internal.composed.SeveralKeys;
 import io.redislock.reactor.internal.holding.Closing;
-import io.redislock.reactor.internal.holding.LockEnvironment;
+import io.redislock.reactor.internal.holding.Leases;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.waiting.Waiter;
 import io.redislock.reactor.internal.work.WorkScope;
 import org.jspecify.annotations.Nullable;
@@ -22,47 +23,46 @@ import reactor.util.context.ContextView;
  *
  * @param scheduler the one that the application has configured, if any
  */
-record Acquisition(LockEnvironment environment, LockOptions options, Waiter waiter, @Nullable Scheduler scheduler)
-        implements MonoDiscardOnCancel.Source<RedisLock> {
+record Acquisition(Leases leases, Time clock, Closing closing, LockOptions options, Waiter waiter,
+        @Nullable Scheduler scheduler) implements MonoDiscardOnCancel.Source<RedisLock> {
 
     @Override
     public Mono<RedisLock> run() {
         return Mono.deferContextual(context -> {
             WorkScope own = WorkScope.ofAcquisition(context);
             if (own != null) {
-                own.servedBy(environment.clock());
+                own.servedBy(clock);
             }
             boolean nested = WorkScope.encloses(context);
             if (own != null && own.isTerm()) {
-                Candidacy.endWhen(context, () -> environment.closing().refusesLock(nested));
+                Candidacy.endWhen(context, () -> closing.refusesLock(nested));
             }
             SeveralKeys.Part several = SeveralKeys.partOf(context);
             if (several != null) {
-                several.servedBy(environment.clock(), waiter.admission()::spare);
+                several.servedBy(clock, waiter.admission()::spare);
                 waiter.whenWaiting(several::waits);
             }
             WorkScope enclosing = WorkScope.around(context);
             if (enclosing == null) {
-                return ownLease(several != null, false);
+                return ownLease(several != null);
             }
-            RedisLock joined = new NestedCall(environment, waiter.key(), options).join(enclosing, context);
-            Mono<RedisLock> lock = joined == null ? ownLease(several != null, !nested)
-                    : unlessRefused(joined, nested, context);
+            RedisLock joined = new NestedCall(leases, waiter.key(), options).join(enclosing, context);
+            Mono<RedisLock> lock = joined == null ? ownLease(several != null) : unlessRefused(joined, nested, context);
             return nested ? lock : jobOfLeader(lock, enclosing, several);
         });
     }
 
-    private Mono<RedisLock> ownLease(boolean oneOfSeveral, boolean jobOfLeader) {
+    private Mono<RedisLock> ownLease(boolean oneOfSeveral) {
         return waiter.map(lease -> {
-            LockHandle handle = new LockHandle(lease, jobOfLeader);
-            lease.time().renewWhileReachable(handle, oneOfSeveral);
+            LockHandle handle = new LockHandle(lease);
+            lease.renewWhileReachable(handle, oneOfSeveral);
             return handle;
         });
     }
 
     /** Checked after joining, so that a drain either waits for the call or refuses it. */
     private Mono<RedisLock> unlessRefused(RedisLock joined, boolean nested, ContextView context) {
-        if (!environment.closing().refusesLock(nested)) {
+        if (!closing.refusesLock(nested)) {
             return Mono.just(joined);
         }
         abandon(joined, context);
@@ -70,9 +70,8 @@ record Acquisition(LockEnvironment environment, LockOptions options, Waiter wait
     }
 
     private Mono<RedisLock> jobOfLeader(Mono<RedisLock> lock, WorkScope term, SeveralKeys.@Nullable Part several) {
-        Closing closing = environment.closing();
-        return lock.onErrorResume(error -> error instanceof LockUnavailableException && closing.refusesLock(false),
-                error -> {
+        return lock.map(job -> ((LockHandle) job).asJobOfLeader()).onErrorResume(
+                error -> error instanceof LockUnavailableException && closing.refusesLock(false), error -> {
                     Mono<RedisLock> refusal = closing.refusal(term, error);
                     if (several != null) {
                         several.giveUpAll(refusal); // or the drain would wait for its earlier keys

@@ -10,17 +10,16 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.OwnerValue;
 import io.redislock.internal.protocol.Sharing;
-import io.redislock.reactor.internal.holding.Batches;
 import io.redislock.reactor.internal.holding.Closing;
-import io.redislock.reactor.internal.holding.LockEnvironment;
-import io.redislock.reactor.internal.holding.Notes;
+import io.redislock.reactor.internal.holding.HolderNotes;
+import io.redislock.reactor.internal.holding.Leases;
+import io.redislock.reactor.internal.holding.Signals;
 import io.redislock.reactor.internal.inspection.Inspection;
 import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.operator.MonoSignalOn;
 import io.redislock.reactor.internal.overload.Admission;
 import io.redislock.reactor.internal.store.LockStore;
-import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.waiting.Waiter;
@@ -39,35 +38,41 @@ import reactor.util.context.ContextView;
 /** The API on a {@link LockStore}: checks arguments and puts the parts together. */
 final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
 
-    private final LockEnvironment environment;
+    private final LockStore store;
+    private final Time time;
+    private final Closing closing;
+    private final Signals signals;
+    private final HolderNotes notes;
+    private final Leases leases;
     private final LockTable table;
     private final @Nullable Scheduler scheduler;
     private final String keyPrefix;
     private final LockOptions defaults;
     private final LowLevelOperations lowLevel;
     private final LocalHolds holds;
-    private final Mono<Void> closing;
+    private final Mono<Void> closed;
 
-    /** @param signals where signals are delivered; {@code null} for the thread on which they arise */
-    DefaultReactiveRedisLocks(LockStore store, OwnerTokens tokens, LeaseClock clock, @Nullable Scheduler signals,
+    /** @param signalOn where signals are delivered; {@code null} for the thread on which they arise */
+    DefaultReactiveRedisLocks(LockStore store, OwnerTokens tokens, LeaseClock clock, @Nullable Scheduler signalOn,
             LocksSettings settings) {
-        Time time = Time.of(clock);
-        Closing phases = new Closing(time);
+        this.store = store;
+        this.time = Time.of(clock);
+        this.closing = new Closing(time);
         LockListener listener = new SafeListener(settings.listeners());
-        this.table = new LockTable(store, time, phases, new Admission(store, settings.maxPending(), listener));
-        Deadlines deadlines = new Deadlines(time);
-        this.environment = new LockEnvironment(store, tokens, time, signals, listener, settings.fencingRetention(),
-                table, phases, deadlines, new Notes(settings.instanceName()), new Batches(store, deadlines),
-                table.admission());
+        Admission admission = new Admission(store, settings.maxPending(), listener);
+        this.signals = new Signals(time, signalOn, listener, closing, admission);
+        this.table = new LockTable(store, time, closing, admission, signals);
+        this.notes = new HolderNotes(settings.instanceName(), store);
+        this.leases = new Leases(store, tokens, time, closing, signals, table, notes, settings.fencingRetention());
         this.scheduler = settings.scheduler();
         this.keyPrefix = settings.keyPrefix();
         this.defaults = settings.defaults();
         requireSupported(defaults);
-        this.lowLevel = new LowLevelOperations(environment, table, defaults);
+        this.lowLevel = new LowLevelOperations(store, time, closing, signals, leases, table, defaults);
         Disposable threads = time.threads().retain();
-        this.closing = phases.close(settings.drainTimeout(), settings.closeTimeout(), table::dismiss)
-                .then(Mono.defer(environment.store()::close))
-                .doOnTerminate(environment.deadlines()::close)
+        this.closed = closing.close(settings.drainTimeout(), settings.closeTimeout(), table::dismiss)
+                .then(Mono.defer(store::close))
+                .doOnTerminate(leases::close)
                 .doOnTerminate(threads::dispose)
                 .cache();
         this.holds = new LocalHolds(table);
@@ -123,19 +128,19 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
 
     @Override
     public String notifications() {
-        return environment.store().notifications(keyPrefix);
+        return store.notifications(keyPrefix);
     }
 
     @Override
     public Mono<LockInfo> inspect(String key) {
         LockKey lockKey = lockKey(key);
-        return environment.detached(lockKey, () -> new Inspection(environment, table, lockKey, defaults));
+        return signals.detached(lockKey, () -> new Inspection(store, time, closing, notes, table, lockKey, defaults));
     }
 
     @Override
     public Mono<Boolean> revoke(String key) {
         LockKey lockKey = lockKey(key);
-        return environment.scheduled(lockKey, Mono.fromSupplier(() -> holds.revoke(lockKey)));
+        return signals.scheduled(lockKey, Mono.fromSupplier(() -> holds.revoke(lockKey)));
     }
 
     @Override
@@ -149,14 +154,14 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         List<LocksInUse.Waiting> waiting = new ArrayList<>();
         table.inspect(lease -> {
             RedisLock lock = new LockHandle(lease);
-            held.add(new LocksInUse.Held(lock.key(), lease.heldFor(), lease.remaining(), lock.fencingToken()));
+            held.add(new LocksInUse.Held(lock.key(), lease.heldFor(), lease.time().remaining(), lock.fencingToken()));
         }, (first, callers) -> waiting.add(new LocksInUse.Waiting(first.key().name(), callers, first.waited())));
         return new LocksInUse(List.copyOf(held), List.copyOf(waiting));
     }
 
     @Override
     public Mono<Void> close() {
-        return CallerSignals.publishedOn(null, new MonoSignalOn<>(closing, environment.clock().threads()));
+        return CallerSignals.publishedOn(null, new MonoSignalOn<>(closed, time.threads()));
     }
 
     /** Everything that may acquire a lock runs inside the {@link MonoDiscardOnCancel}. */
@@ -166,12 +171,12 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         if (options.isFenced()) {
             lockKey.companion(); // throws if the key cannot have one
         }
-        return environment.detached(lockKey, () -> new Acquisition(environment, options,
-                new Waiter(environment, table, lockKey, options, emptyWhenBusy), scheduler));
+        return signals.detached(lockKey, () -> new Acquisition(leases, time, closing, options,
+                new Waiter(leases, table, lockKey, options, emptyWhenBusy), scheduler));
     }
 
     private void requireSupported(LockOptions options) {
-        String unsupported = environment.store().whyUnsupported(options);
+        String unsupported = store.whyUnsupported(options);
         if (unsupported != null) {
             throw new IllegalArgumentException(unsupported);
         }
@@ -184,7 +189,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     @Override
     public String toString() {
         return "ReactiveRedisLocks[keyPrefix=" + keyPrefix + ", waiting callers "
-                + (environment.store().isWatched(keyPrefix) ? "are woken by Redis" : "rely on " + notifications())
+                + (store.isWatched(keyPrefix) ? "are woken by Redis" : "rely on " + notifications())
                 + ", " + defaults + ']';
     }
 }

@@ -5,15 +5,13 @@ import io.redislock.LockOptions;
 import io.redislock.LockState;
 import io.redislock.internal.lease.Expiry;
 import io.redislock.internal.protocol.LockKey;
-import io.redislock.reactor.internal.holding.Claims;
-import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.holding.HeldLease;
-import io.redislock.reactor.internal.holding.Release;
+import io.redislock.reactor.internal.holding.ReentrantHolders;
+import io.redislock.reactor.internal.holding.Releases.Outcome;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.work.CallerSignals;
 import io.redislock.reactor.internal.work.Grant;
 import io.redislock.reactor.internal.work.WorkEnd;
-import io.redislock.reactor.internal.work.WorkScope;
 import java.lang.ref.Reference;
 import java.time.Duration;
 import java.util.Optional;
@@ -27,29 +25,28 @@ import reactor.util.context.ContextView;
 final class LockHandle implements Grant {
 
     private final HeldLease held;
-    private final Claims.Claim claim;
+    private final ReentrantHolders.Holder holder;
     /** The handle that acquired the lease, which is renewed only while that one is reachable. */
     private final LockHandle first;
-    private final boolean jobOfLeader;
 
     LockHandle(HeldLease held) {
-        this(held, false);
+        this(held, held.holders().first(), null);
     }
 
-    LockHandle(HeldLease held, boolean jobOfLeader) {
-        this(held, held.claims().first(), null, jobOfLeader);
-    }
-
-    private LockHandle(HeldLease held, Claims.Claim claim, @Nullable LockHandle first, boolean jobOfLeader) {
+    private LockHandle(HeldLease held, ReentrantHolders.Holder holder, @Nullable LockHandle first) {
         this.held = held;
-        this.claim = claim;
+        this.holder = holder;
         this.first = first == null ? this : first;
-        this.jobOfLeader = jobOfLeader;
+    }
+
+    RedisLock asJobOfLeader() {
+        holder.markJobOfLeader();
+        return this;
     }
 
     @Override
     public void onUsed() {
-        held.time().onUsed();
+        held.onUsed();
     }
 
     /** Releases a lock whose subscriber was cancelled. */
@@ -69,17 +66,17 @@ final class LockHandle implements Grant {
 
     @Override
     public Object issuer() {
-        return held.environment();
+        return held.leases();
     }
 
     @Override
     public @Nullable Grant join(ContextView acquisition) {
-        Claims.Claim joined = claim.join(acquisition);
-        return joined == null ? null : new LockHandle(held, joined, first, !WorkScope.encloses(acquisition));
+        ReentrantHolders.Holder joined = holder.join(acquisition);
+        return joined == null ? null : new LockHandle(held, joined, first);
     }
 
     private boolean hasLeft() {
-        return claim.hasLeft();
+        return holder.hasLeft();
     }
 
     @Override
@@ -104,50 +101,39 @@ final class LockHandle implements Grant {
 
     @Override
     public LockState state() {
-        return hasLeft() ? LockState.RELEASED : held.state();
+        return hasLeft() ? LockState.RELEASED : held.isRevoked() ? LockState.LOST : held.lease().state();
     }
 
     @Override
     public Duration remaining() {
-        return hasLeft() || held.isRevoked() ? Duration.ZERO : held.remaining();
+        return hasLeft() || held.isRevoked() ? Duration.ZERO : held.time().remaining();
     }
 
     @Override
     public Mono<Boolean> extend(Duration expiry) {
         Duration asked = Expiry.onTheWire("expiry", expiry);
-        return held.environment().scheduled(lockKey(), keepReachable(new SubscribedFirst<>(context -> hasLeft()
-                || held.isRevoked() ? answered(false)
+        return held.signals().scheduled(lockKey(), keepReachable(new SubscribedFirst<>(context -> hasLeft()
+                || held.isRevoked() ? SubscribedFirst.Step.of(false)
                 : held.extend(asked, held.options().commandTimeout(), false, context))));
     }
 
     @Override
     public Mono<Boolean> release() {
-        Mono<Boolean> released = CallerSignals.publishedOn(held.environment().scheduler(),
-                new SubscribedFirst<>(this::releaseStep) // HolderRelease has chosen the thread of its outcome
-                        .map(outcome -> outcome == Release.Outcome.DELETED && (hasLeft() || !held.isRevoked())));
-        if (held.environment().scheduler() != null) {
-            released = released.onErrorReturn(false); // a scheduler that was shut down
-        }
-        // The end of the drain cancels the leader, which should first get the result of its last job.
-        Closing closing = held.environment().closing();
-        return jobOfLeader ? released.doFirst(closing::workBegun).doFinally(end -> closing.workEnded()) : released;
+        return holder.delayingDrainIfJob(held.signals().released(new SubscribedFirst<>(this::releaseStep)
+                .map(outcome -> outcome == Outcome.DELETED && (hasLeft() || !held.isRevoked()))));
     }
 
-    private SubscribedFirst.Step<Release.Outcome> releaseStep(ContextView context) {
-        if (!claim.end(held.lease().isHeld() && !held.isRevoked())) {
-            return answered(hasLeft() ? Release.Outcome.DELETED : Release.Outcome.UNANSWERED);
+    private SubscribedFirst.Step<Outcome> releaseStep(ContextView context) {
+        if (!holder.end(held.lease().isHeld() && !held.isRevoked())) {
+            return SubscribedFirst.Step.of(hasLeft() ? Outcome.DELETED : Outcome.UNANSWERED);
         }
         // The end of inner work says nothing about how the outer work has ended.
         return held.release(first == this ? context : Context.of(context).delete(WorkEnd.class));
     }
 
-    private static <T> SubscribedFirst.Step<T> answered(T outcome) {
-        return new SubscribedFirst.Step<>(Mono.just(outcome), () -> { });
-    }
-
     @Override
     public Mono<LockLoss> lost() {
-        return CallerSignals.publishedOn(null, keepReachable(claim.untilLeft(held.lost())));
+        return CallerSignals.publishedOn(null, keepReachable(holder.untilLeft(held.lost())));
     }
 
     @Override

@@ -6,16 +6,19 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.TakeReply;
-import io.redislock.reactor.internal.holding.LockEnvironment;
+import io.redislock.reactor.internal.holding.Closing;
+import io.redislock.reactor.internal.holding.Leases;
 import io.redislock.reactor.internal.holding.OwnedKey;
-import io.redislock.reactor.internal.holding.Release;
 import io.redislock.reactor.internal.holding.ReplicaWait;
+import io.redislock.reactor.internal.holding.Signals;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.overload.Admission.Origin;
 import io.redislock.reactor.internal.overload.SingleCall;
 import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
@@ -29,21 +32,30 @@ import reactor.util.context.ContextView;
 /** The operations with an owner value that the caller chooses. */
 final class LowLevelOperations {
 
-    private final LockEnvironment environment;
+    private final LockStore store;
+    private final Time clock;
+    private final Closing closing;
+    private final Signals signals;
+    private final Leases leases;
     private final LockTable table;
     private final LockOptions defaults;
     private final Duration timeout;
 
-    LowLevelOperations(LockEnvironment environment, LockTable table, LockOptions defaults) {
+    LowLevelOperations(LockStore store, Time clock, Closing closing, Signals signals, Leases leases, LockTable table,
+            LockOptions defaults) {
         this.table = table;
-        this.environment = environment;
+        this.store = store;
+        this.clock = clock;
+        this.closing = closing;
+        this.signals = signals;
+        this.leases = leases;
         this.defaults = defaults;
         this.timeout = defaults.commandTimeout();
     }
 
     Mono<Boolean> take(LockKey key, String value, Duration expiry) {
         requireReplicasSupported();
-        return environment.detached(key, () -> new Taking(key, value, expiry));
+        return signals.detached(key, () -> new Taking(key, value, expiry));
     }
 
     /**
@@ -61,8 +73,7 @@ final class LowLevelOperations {
             this.key = key;
             this.value = value;
             this.expiry = expiry;
-            this.call = new SingleCall<>(defaults,
-                    left -> ifOpen(key, environment.store().take(key, value, expiry, left)));
+            this.call = new SingleCall<>(defaults, left -> ifOpen(key, store.take(key, value, expiry, left)));
         }
 
         @Override
@@ -74,15 +85,15 @@ final class LowLevelOperations {
                                 .filter(late -> late.reply() == TakeReply.TAKEN)
                                 .contextWrite(context)
                                 .subscribe(late -> releaseTaken(key, value, expiry, context));
-                        environment.closing().whenOver(failure, () -> { }); // so that closing waits for the late reply
+                        closing.whenOver(failure, () -> { }); // so that closing waits for the late reply
                         return Unavailable.unavailable(key, failure);
                     }));
         }
 
         private Mono<Answer<TakeReply>> sent(ContextView context) {
             boolean nested = WorkScope.encloses(context);
-            return environment.closing().refusesLock(nested)
-                    ? environment.closing().refusal(nested ? null : WorkScope.around(context), Unavailable.closed(key))
+            return closing.refusesLock(nested)
+                    ? closing.refusal(nested ? null : WorkScope.around(context), Unavailable.closed(key))
                     : call.run(table.admission(), key, Origin.of(context, nested), this::replicated);
         }
 
@@ -91,16 +102,17 @@ final class LowLevelOperations {
             if (!RequiredReplicas.any(defaults)) {
                 return command;
             }
-            Validity validity = Validity.ofCommandSentNow(environment.clock(), expiry);
-            Supplier<Duration> left =
-                    environment.countdown(Collections.min(List.of(within, validity.remaining(environment.clock()))));
+            Validity validity = Validity.ofCommandSentNow(clock, expiry);
+            Supplier<Duration> left = clock.countdown(Collections.min(List.of(within, validity.remaining(clock))));
             return command.flatMap(answer -> answer.reply() != TakeReply.TAKEN ? Mono.just(answer)
-                    : Mono.deferContextual(context -> replicaWait(key, value, left.get())
-                            .once(answer) // after a reconnect, an equal value may be another caller's
-                            .doFirst(environment.closing()::begin)
-                            .doOnError(failure -> releaseTaken(key, value, expiry, context))
-                            .doFinally(signal -> environment.closing().end())
-                            .thenReturn(answer)));
+                    : Mono.deferContextual(context -> {
+                        Closing.Pending pending = closing.delayClose();
+                        return replicaWait(key, value, left.get())
+                                .once(answer) // after a reconnect, an equal value may be another caller's
+                                .doOnError(failure -> releaseTaken(key, value, expiry, context))
+                                .doFinally(signal -> pending.done())
+                                .thenReturn(answer);
+                    }));
         }
 
         @Override
@@ -118,8 +130,7 @@ final class LowLevelOperations {
 
     /** Releases in the background a key that was certainly taken. */
     void releaseTaken(LockKey key, String value, Duration expiry, ContextView context) {
-        OwnedKey taken = new OwnedKey(key, value, defaults, false);
-        Release.inBackground(environment, taken, expiry, context).start();
+        leases.releaseInBackground(new OwnedKey(key, value, defaults, false), expiry, context);
     }
 
     private static boolean taken(LockKey key, Answer<TakeReply> answer) {
@@ -131,7 +142,7 @@ final class LowLevelOperations {
     }
 
     Mono<Boolean> release(LockKey key, String value) {
-        return environment.detached(key, () -> new Releasing(key, value));
+        return signals.detached(key, () -> new Releasing(key, value));
     }
 
     /** A cancel does not stop the release. */
@@ -147,7 +158,7 @@ final class LowLevelOperations {
 
         @Override
         public Mono<Boolean> run() {
-            return ifOpen(key, environment.store().release(key, value, timeout))
+            return ifOpen(key, store.release(key, value, timeout))
                     .map(answer -> released(key, answer))
                     .doOnNext(done -> changedHere(key, done))
                     .onErrorMap(failure -> Unavailable.unavailable(key, failure));
@@ -169,10 +180,10 @@ final class LowLevelOperations {
 
     Mono<Boolean> extend(LockKey key, String value, Duration expiry) {
         requireReplicasSupported();
-        return environment.scheduled(key, ifOpen(key, Mono.defer(() -> {
-            Validity ifDone = Validity.ofCommandSentNow(environment.clock(), expiry);
-            Supplier<Duration> left = environment.countdown(timeout);
-            return environment.store().extend(key, value, expiry, timeout).flatMap(answer -> {
+        return signals.scheduled(key, ifOpen(key, Mono.defer(() -> {
+            Validity ifDone = Validity.ofCommandSentNow(clock, expiry);
+            Supplier<Duration> left = clock.countdown(timeout);
+            return store.extend(key, value, expiry, timeout).flatMap(answer -> {
                 if (answer.reply() != OwnedReply.DONE) {
                     return Mono.just(false);
                 }
@@ -185,18 +196,18 @@ final class LowLevelOperations {
     }
 
     private ReplicaWait replicaWait(LockKey key, String value, Duration within) {
-        return new ReplicaWait(environment, new OwnedKey(key, value, defaults, false), within);
+        return leases.replicaWait(new OwnedKey(key, value, defaults, false), within);
     }
 
     private void requireReplicasSupported() {
-        String unsupported = RequiredReplicas.any(defaults) ? environment.store().whyUnsupported(defaults) : null;
+        String unsupported = RequiredReplicas.any(defaults) ? store.whyUnsupported(defaults) : null;
         if (unsupported != null) {
             throw new IllegalArgumentException(unsupported);
         }
     }
 
     Mono<String> query(LockKey key) {
-        return environment.detached(key, () -> new Querying(key));
+        return signals.detached(key, () -> new Querying(key));
     }
 
     /** Goes ahead of acquisitions that wait for the window, because health checks are queries. */
@@ -207,7 +218,7 @@ final class LowLevelOperations {
 
         Querying(LockKey key) {
             this.key = key;
-            this.call = new SingleCall<>(defaults, left -> environment.store().query(key, left));
+            this.call = new SingleCall<>(defaults, left -> store.query(key, left));
         }
 
         @Override
@@ -237,10 +248,10 @@ final class LowLevelOperations {
 
     private <T> Mono<T> ifOpen(LockKey key, Mono<T> command) {
         return Mono.defer(() -> {
-            if (environment.closing().isClosed()) {
+            if (closing.isClosed()) {
                 return Mono.error(Unavailable.closed(key));
             }
-            StoreFailure unreachable = environment.store().unreachable(key, timeout);
+            StoreFailure unreachable = store.unreachable(key, timeout);
             return unreachable == null ? command : Mono.error(unreachable);
         });
     }

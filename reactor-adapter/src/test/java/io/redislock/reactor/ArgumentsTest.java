@@ -13,15 +13,15 @@ import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
-import io.redislock.reactor.internal.holding.Batches;
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.holding.HeldLease;
-import io.redislock.reactor.internal.holding.LockEnvironment;
-import io.redislock.reactor.internal.holding.Notes;
+import io.redislock.reactor.internal.holding.HolderNotes;
+import io.redislock.reactor.internal.holding.Leases;
 import io.redislock.reactor.internal.holding.OwnedKey;
+import io.redislock.reactor.internal.holding.Signals;
 import io.redislock.reactor.internal.store.LockStore;
-import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.Time;
+import io.redislock.reactor.internal.waiting.LockTable;
 import java.lang.reflect.Proxy;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -254,11 +254,11 @@ class ArgumentsTest {
     private static RedisLock lock() {
         LeaseClock clock = LeaseClock.system();
         Closing closing = new Closing(Time.SYSTEM);
-        LockEnvironment environment = new LockEnvironment(UNUSED, new OwnerTokens(new SecureRandom()), Time.of(clock),
-                null, new SafeListener(List.of()), FINE, null, closing, new Deadlines(Time.of(clock)),
-                new Notes("instance"), new Batches(UNUSED, new Deadlines(Time.of(clock))), null);
+        Signals signals = new Signals(Time.of(clock), null, new SafeListener(List.of()), closing, null);
+        Leases leases = new Leases(UNUSED, new OwnerTokens(new SecureRandom()), Time.of(clock), closing, signals,
+                new LockTable(UNUSED, Time.of(clock), closing, null, signals), new HolderNotes("", UNUSED), FINE);
         OwnedKey owned = new OwnedKey(LockKey.of("", "key"), "value", OPTIONS, false);
-        return new LockHandle(new HeldLease(environment, owned,
+        return new LockHandle(new HeldLease(leases, owned,
                 Validity.ofCommandSentNow(clock, FINE), AcquireReply.NO_FENCING_TOKEN));
     }
 }

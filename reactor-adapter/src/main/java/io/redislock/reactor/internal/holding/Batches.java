@@ -26,6 +26,7 @@ import java.util.function.ObjIntConsumer;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
 import org.jspecify.annotations.Nullable;
+import reactor.core.CoreSubscriber;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
@@ -42,7 +43,7 @@ import reactor.util.context.Context;
  * </pre>
  * The commands behave as those of the {@link LockStore}, but one that was sent with others cannot be withdrawn.
  */
-public final class Batches {
+final class Batches {
 
     /** Bounds the time of one script. */
     private static final int MOST_COMMANDS = 128;
@@ -52,16 +53,24 @@ public final class Batches {
     private final Deadlines deadlines;
     private final Map<LockKey, Batch> open = new ConcurrentHashMap<>();
 
-    public Batches(LockStore store, Deadlines deadlines) {
+    Batches(LockStore store, Deadlines deadlines) {
         this.store = store;
         this.deadlines = deadlines;
+    }
+
+    /**
+     * Sends a command. The thread may be that of another caller; with Reactor's automatic propagation it gets what this
+     * one's context says, so that the command belongs to the right trace.
+     */
+    static <T> void send(Mono<T> command, CoreSubscriber<T> subscriber) {
+        command.contextWrite(same -> same).subscribe(subscriber);
     }
 
     /**
      * To be subscribed to at once. It follows earlier releases, except one that another thread is sending at this
      * moment, whose answer then leads to a new attempt.
      */
-    public Mono<Answer<AcquireReply>> acquire(LockKey key, List<OwnerToken> tokens, Duration expiry,
+    Mono<Answer<AcquireReply>> acquire(LockKey key, List<OwnerToken> tokens, Duration expiry,
             @Nullable Fencing fencing, Duration timeout) {
         if (fencing == null && isBatched(key)) {
             return joining(key, new SharedBatch(List.of(), tokens, expiry), timeout, true,
@@ -157,7 +166,7 @@ public final class Batches {
         /** This field and the next three are guarded by the monitor until the batch is sent. */
         private final List<Command<?>> commands = new ArrayList<>();
         private @Nullable Command<?> acquisition;
-        private boolean hurried;
+        private boolean flushPlanned;
         private boolean sent;
 
         Batch(LockKey key, Duration timeout) {
@@ -169,21 +178,21 @@ public final class Batches {
         boolean join(Command<?> command, boolean urgent) {
             boolean fits;
             boolean first;
-            boolean hurries;
+            boolean plansFlush;
             synchronized (this) {
                 fits = !sent && commands.size() < MOST_COMMANDS && timeout.equals(command.timeout)
                         && key.sharing().kind() == command.key.sharing().kind()
                         && (acquisition == null || !command.acquires());
                 first = commands.isEmpty() && acquisition == null;
-                hurries = fits && urgent && !hurried;
-                hurried |= hurries;
+                plansFlush = fits && urgent && !flushPlanned;
+                flushPlanned |= plansFlush;
                 if (fits && command.acquires()) {
                     acquisition = command;
                 } else if (fits) {
                     commands.add(command);
                 }
             }
-            if (!fits || first && !setTimer() || hurries && !store.afterwards(key, true, this::send)) {
+            if (!fits || first && !setTimer() || plansFlush && !store.afterwards(key, true, this::send)) {
                 send();
             }
             return fits;

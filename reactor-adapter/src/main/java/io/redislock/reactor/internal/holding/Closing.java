@@ -6,6 +6,7 @@ import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
@@ -31,34 +32,22 @@ public final class Closing {
         this.time = time;
     }
 
-    /** Something begins that closing must wait for, until {@link #end}. */
-    public void begin() {
-        underWay.up();
+    /** Makes closing wait until the result is done, or the close timeout is over. */
+    public Pending delayClose() {
+        return new Pending(this);
     }
 
-    public void end() {
-        underWay.down();
-    }
-
-    /** Something begins that draining must wait for, until {@link #workEnded}. */
-    public void workBegun() {
-        work.up();
-    }
-
-    public void workEnded() {
-        work.down();
+    /** Makes draining wait until the result is done, or the drain timeout is over. */
+    Pending delayDrain() {
+        return new Pending(work);
     }
 
     /** Runs something when a command without an answer is over. Closing waits for it if the command may have run. */
     public void whenOver(StoreFailure failure, Runnable then) {
-        if (failure.outcomeUnknown()) {
-            begin();
-        }
+        Runnable done = failure.outcomeUnknown() ? delayClose()::done : () -> { };
         failure.over().subscribe(null, null, () -> {
             then.run();
-            if (failure.outcomeUnknown()) {
-                end();
-            }
+            done.run();
         });
     }
 
@@ -109,18 +98,44 @@ public final class Closing {
         });
     }
 
+    /** Something that closing waits for, from its creation. What exists once per lock extends it to save an object. */
+    public static class Pending {
+
+        private static final AtomicReferenceFieldUpdater<Pending, @Nullable Count> COUNTED_IN =
+                AtomicReferenceFieldUpdater.newUpdater(Pending.class, Count.class, "countedIn");
+
+        private volatile @Nullable Count countedIn;
+
+        protected Pending(Closing closing) {
+            this(closing.underWay);
+        }
+
+        private Pending(Count count) {
+            count.pending.incrementAndGet();
+            COUNTED_IN.lazySet(this, count);
+        }
+
+        /** Ends the wait, which may close the locks on this thread. Further calls do nothing. */
+        public final void done() {
+            Count count = COUNTED_IN.getAndSet(this, null);
+            if (count != null) {
+                count.down();
+            }
+        }
+
+        final boolean isDone() {
+            return countedIn == null;
+        }
+    }
+
     private final class Count {
 
         /** One more than is counted, until zero is awaited. */
-        private final AtomicInteger count = new AtomicInteger(1);
+        private final AtomicInteger pending = new AtomicInteger(1);
         private final Sinks.Empty<Void> zero = Sinks.empty();
 
-        void up() {
-            count.incrementAndGet();
-        }
-
         void down() {
-            if (count.decrementAndGet() == 0) {
+            if (pending.decrementAndGet() == 0) {
                 zero.tryEmitEmpty();
             }
         }

@@ -1,18 +1,25 @@
 package io.redislock.reactor.internal.holding;
 
 import io.redislock.LockLoss;
+import io.redislock.LockOptions;
 import io.redislock.LockState;
 import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.RequiredReplicas;
+import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
+import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.time.Log;
+import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
 import java.util.Queue;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
@@ -33,16 +40,58 @@ import reactor.util.context.ContextView;
  */
 final class Extensions {
 
-    private final HeldLease held;
+    private static final Log LOG = Log.of("io.redislock.reactor.RedisLock");
+    private static final AtomicIntegerFieldUpdater<Extensions> STEPS =
+            AtomicIntegerFieldUpdater.newUpdater(Extensions.class, "steps");
+
+    private final OwnedLease held;
+    private final HoldTime time;
+    private final LockStore store;
+    private final Batches batches;
+    private final Releases releases;
+    private final Signals signals;
+    private final Duration fencingRetention;
     private final Queue<Extension> waiting = Queues.<Extension>unboundedMultiproducer().get();
-    private final AtomicInteger steps = new AtomicInteger();
+    private volatile int steps;
     private volatile @Nullable Extension inFlight;
     private volatile @Nullable Runnable thenRelease;
     /** Changes whenever the expiry is set by the owner value. */
     private volatile @Nullable Object expirySet;
+    /** Until when an extension may keep the key alive, by the local clock, even if its reply was lost. */
+    private volatile long keyEndNanos;
 
-    Extensions(HeldLease held) {
+    Extensions(OwnedLease held, HoldTime time, LockStore store, Batches batches, Releases releases, Signals signals,
+            Duration fencingRetention) {
         this.held = held;
+        this.time = time;
+        this.store = store;
+        this.batches = batches;
+        this.releases = releases;
+        this.signals = signals;
+        this.fencingRetention = fencingRetention;
+        this.keyEndNanos = held.clock().nanoTime();
+    }
+
+    /**
+     * What an acquisition or extension needs for its fencing token; {@code null} if it has none. The last token is kept
+     * for at least twice the longest time that the lease may last, so that it outlives the lease. A leader has no such
+     * limit, and relies on its renewals to keep the token.
+     */
+    static @Nullable Fencing fencing(LockOptions options, Duration expiry, long token, Duration retention,
+            ContextView acquisition) {
+        if (!options.isFenced()) {
+            return null;
+        }
+        Duration longest = options.maxHold()
+                .filter(maxHold -> maxHold.compareTo(expiry) > 0 && !WorkScope.isTerm(acquisition))
+                .orElse(expiry);
+        return new Fencing(token, Collections.max(List.of(longest.multipliedBy(2), retention)));
+    }
+
+    /** How long the key may live from now on, by its expiry or by an extension that was sent. */
+    Duration keyMayLiveFor() {
+        Duration extended = Duration.ofNanos(keyEndNanos - held.clock().nanoTime());
+        return Collections.max(List.of(extended, held.options().expiry()));
     }
 
     /**
@@ -76,7 +125,7 @@ final class Extensions {
     }
 
     private void step() {
-        if (steps.getAndIncrement() != 0) {
+        if (STEPS.getAndIncrement(this) != 0) {
             return;
         }
         int done = 1;
@@ -85,13 +134,13 @@ final class Extensions {
                 next();
             } catch (Throwable thrown) {
                 // A fatal error from a subscriber. The extensions that wait must go on all the same.
-                steps.set(0);
+                steps = 0;
                 if (thenRelease != null || !waiting.isEmpty()) {
                     step();
                 }
                 throw thrown;
             }
-            done = steps.addAndGet(-done);
+            done = STEPS.addAndGet(this, -done);
         } while (done != 0);
     }
 
@@ -121,6 +170,18 @@ final class Extensions {
         }
     }
 
+    private void suspect(Throwable failure) {
+        if (held.lease().suspect()) {
+            LOG.warn("The lock {} is suspect: it could not be extended and ends in {} ms unless that succeeds: {}",
+                    WireText.shown(held.key()), held.lease().remaining().toMillis(), failure.getMessage());
+            signals.signalPromptly(() -> {
+                if (held.lease().isHeld()) { // no event follows the end
+                    signals.listener().suspect(held.options().name(), held.key());
+                }
+            });
+        }
+    }
+
     private final class Extension {
 
         private final Duration expiry;
@@ -142,14 +203,17 @@ final class Extensions {
                 end(() -> outcome.tryEmitValue(false));
                 return;
             }
-            Validity ifDone = Validity.ofCommandSentNow(held.environment().clock(), expiry);
-            StoreFailure unreachable = held.environment().store().unreachable(held.owned().key(), timeout);
+            Validity ifDone = Validity.ofCommandSentNow(held.clock(), expiry);
+            StoreFailure unreachable = store.unreachable(held.owned().key(), timeout);
             if (unreachable != null) {
                 failed(unreachable, ifDone);
                 return;
             }
-            held.time().onExtending(expiry);
-            Fencing fencing = held.environment().fencing(held.options(), expiry, held.fencingToken(), held.context());
+            long endNanos = held.clock().nanoTime() + expiry.toNanos();
+            if (endNanos - keyEndNanos > 0) {
+                keyEndNanos = endNanos;
+            }
+            Fencing fencing = fencing(held.options(), expiry, held.fencingToken(), fencingRetention, held.context());
             ReplicaWait replicas = replicaWait();
             call = prolong(fencing)
                     .flatMap(answer -> counted(answer, () -> replicas.acrossReconnects(answer, expiry, fencing)))
@@ -161,13 +225,13 @@ final class Extensions {
         /** A renewal in a batch cannot be withdrawn, so it could undo a release that leaves the lease for a while. */
         private Mono<Answer<OwnedReply>> prolong(@Nullable Fencing fencing) {
             OwnedKey ours = held.owned();
-            return awaitLateReply && held.time().leaveFor().toMillis() <= 0
-                    ? held.environment().batches().renew(ours.key(), ours.value(), expiry, fencing, timeout)
-                    : held.environment().store().prolong(ours.key(), ours.value(), expiry, fencing, timeout);
+            return awaitLateReply && time.leaveFor().toMillis() <= 0
+                    ? batches.renew(ours.key(), ours.value(), expiry, fencing, timeout)
+                    : store.prolong(ours.key(), ours.value(), expiry, fencing, timeout);
         }
 
         private ReplicaWait replicaWait() {
-            return new ReplicaWait(held.environment(), held.owned(), timeout);
+            return new ReplicaWait(store, held.clock(), signals, held.owned(), timeout);
         }
 
         /** Emits the reply that counts, once any required replicas have the extension. */
@@ -194,11 +258,12 @@ final class Extensions {
             switch (reply) {
                 case DONE -> {
                     if (held.lease().extended(ifDone)) {
-                        held.onExtended();
+                        time.keepNote();
+                        signals.signalPromptly(() -> signals.listener().extended(held.options().name(), held.key()));
                         return true;
                     }
                     if (held.lease().state() == LockState.LOST) {
-                        held.releaseProlonged(expiry, context);
+                        releases.inBackground(held.owned(), expiry, context); // the server has prolonged it in vain
                     }
                     return false;
                 }
@@ -210,15 +275,15 @@ final class Extensions {
 
         private void failed(Throwable failure, Validity ifDone) {
             end(() -> {
-                held.onExtensionFailed(failure);
-                if (failure instanceof StoreFailure store && store.outcomeUnknown()) {
-                    if (!awaitLateReply || store.isStranded()) {
+                suspect(failure);
+                if (failure instanceof StoreFailure unanswered && unanswered.outcomeUnknown()) {
+                    if (!awaitLateReply || unanswered.isStranded()) {
                         fail(failure);
                     }
                     // No longer in flight, so it must send nothing that could follow the release.
-                    store.lateReply().flatMap(late -> counted(late, () -> replicaWait().once(late)))
+                    unanswered.lateReply().flatMap(late -> counted(late, () -> replicaWait().once(late)))
                             .subscribe(late -> outcome.tryEmitValue(decide(late, ifDone)), this::fail);
-                    Mono.firstWithSignal(store.lateReply(), store.over()).switchIfEmpty(Mono.error(failure))
+                    Mono.firstWithSignal(unanswered.lateReply(), unanswered.over()).switchIfEmpty(Mono.error(failure))
                             .subscribe(null, this::fail); // the command is over without a reply
                 } else {
                     fail(failure);

@@ -1,16 +1,16 @@
 package io.redislock.reactor.internal.holding;
 
 import io.redislock.LockLoss;
-import io.redislock.LockOptions;
 import io.redislock.reactor.internal.time.Deadline;
+import io.redislock.reactor.internal.time.Deadlines;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * How long a lease is held: its renewal, its minimum and maximum hold, and the timer that ends it without asking Redis.
- * An extension does not move the timer: it is set again when it fires.
+ * How long a lease is held: its minimum and maximum hold, and the timer that ends it without asking Redis. An
+ * extension does not move the timer: it is set again when it fires.
  *
  * <pre>
  *   one key        granted: the limits count ------------------------------------------------------ end
@@ -19,32 +19,28 @@ import org.jspecify.annotations.Nullable;
  */
 public final class HoldTime extends Deadline {
 
-    /** A lease that was reserved for less than such a part of its expiry is not worth an extension. */
-    private static final int NEGLIGIBLE_PART = 50;
-
-    private final HeldLease held;
-    private volatile boolean reserved;
-    private volatile Duration reservedFor = Duration.ZERO;
+    private final OwnedLease held;
+    private final Deadlines deadlines;
+    private final HolderNotes notes;
+    /** The part of its age that the limits do not count; {@code null} while it is reserved. */
+    private volatile @Nullable Duration reservedFor = Duration.ZERO;
     private volatile boolean used;
     private volatile boolean stopped;
-
     /** Whether it has lasted long enough for a note. */
     private volatile boolean noted;
-    private volatile @Nullable Renewal renewal;
-    /** When the server has deleted the key at the latest, by the local clock. */
-    private volatile long keyEndNanos;
 
-    HoldTime(HeldLease held, long keyEndNanos) {
+    HoldTime(OwnedLease held, Deadlines deadlines, HolderNotes notes) {
         this.held = held;
-        this.keyEndNanos = keyEndNanos;
+        this.deadlines = deadlines;
+        this.notes = notes;
     }
 
     void arm() {
         Duration remaining = remaining();
-        if (noted || remaining.compareTo(Notes.AFTER) <= 0) {
-            held.environment().deadlines().set(this, held.options().expiry(), remaining);
+        if (noted || remaining.compareTo(HolderNotes.AFTER) <= 0) {
+            deadlines.set(this, held.options().expiry(), remaining);
         } else {
-            held.environment().deadlines().set(this, Notes.AFTER);
+            deadlines.set(this, HolderNotes.AFTER);
         }
         if (stopped) {
             unset(); // it was stopped in between
@@ -54,7 +50,7 @@ public final class HoldTime extends Deadline {
     @Override
     protected void due() {
         if (!stopped && !remaining().isZero()) {
-            noted = held.heldFor().compareTo(Notes.AFTER) >= 0;
+            noted = held.heldFor().compareTo(HolderNotes.AFTER) >= 0;
             arm();
             keepNote();
         }
@@ -62,19 +58,12 @@ public final class HoldTime extends Deadline {
 
     void keepNote() {
         if (noted) {
-            held.environment().notes().keep(held);
-        }
-    }
-
-    /** A key that is left to expire keeps its note. */
-    private void endNote() {
-        if (noted) {
-            held.environment().notes().end(held, held.lease().loss().isEmpty() ? leaveFor() : Duration.ZERO);
+            notes.keep(held);
         }
     }
 
     /** What is left until the deadline or the end of the longest hold; zero when it is not held. */
-    Duration remaining() {
+    public Duration remaining() {
         Duration remaining = held.lease().remaining();
         Duration holdLeft = held.options().maxHold().map(maxHold -> maxHold.minus(counted())).orElse(null);
         if (holdLeft == null || remaining.compareTo(holdLeft) < 0) {
@@ -94,72 +83,39 @@ public final class HoldTime extends Deadline {
         }
         Duration minimum = held.options().holdAtLeast().minus(counted());
         return held.isLeftToExpire()
-                ? Collections.max(List.of(minimum, held.lease().validity().remaining(held.environment().clock())))
+                ? Collections.max(List.of(minimum, held.lease().validity().remaining(held.clock())))
                 : minimum;
     }
 
     private Duration counted() {
-        return reserved ? Duration.ZERO : held.heldFor().minus(reservedFor);
+        Duration uncounted = reservedFor;
+        return uncounted == null ? Duration.ZERO : held.heldFor().minus(uncounted);
     }
 
-    /**
-     * Renews the lease while the handle is reachable, if the options say so.
-     *
-     * @param reserve whether its caller goes on to wait for other keys
-     */
-    public void renewWhileReachable(Object handle, boolean reserve) {
-        reserved = reserve;
-        if (reserve || held.options().maxHold().isPresent()) {
-            Renewal begun = new Renewal(held, handle, held.context());
-            renewal = begun;
-            begun.begin();
-            if (stopped) {
-                begun.stop(); // the lease ended in between, and found no renewal to stop
-            }
-        }
+    /** Suspends the limits until {@link #beginUse}. */
+    void reserve() {
+        reservedFor = null;
     }
 
-    /** The subscriber owns the handle now, or the work begins. */
-    public void onUsed() {
+    /** Returns for how long the lease was reserved; {@code null} if it was not. */
+    @Nullable Duration beginUse() {
         used = true;
-        if (!reserved) {
-            return;
+        if (reservedFor != null) {
+            return null;
         }
         reservedFor = held.heldFor();
-        reserved = false;
-        LockOptions options = held.options();
-        if (options.maxHold().isEmpty()) {
-            stopRenewal();
-            if (reservedFor.toNanos() > options.expiry().toNanos() / NEGLIGIBLE_PART) {
-                held.extend(options.expiry(), options.commandTimeout(), true, held.context()).start().run();
-            }
-        }
+        return reservedFor;
     }
 
-    /** An extension is about to be sent, one at a time. The key may live that long, even if the reply is lost. */
-    void onExtending(Duration expiry) {
-        long until = held.environment().clock().nanoTime() + expiry.toNanos();
-        if (until - keyEndNanos > 0) {
-            keyEndNanos = until;
-        }
-    }
-
-    Duration keyMayLiveFor() {
-        Duration life = Duration.ofNanos(keyEndNanos - held.environment().clock().nanoTime());
-        return life.compareTo(held.options().expiry()) > 0 ? life : held.options().expiry();
+    boolean isStopped() {
+        return stopped;
     }
 
     void stop() {
         stopped = true;
         unset();
-        stopRenewal();
-        endNote();
-    }
-
-    private void stopRenewal() {
-        Renewal running = renewal;
-        if (running != null) {
-            running.stop();
+        if (noted) { // a key that is left to expire keeps its note
+            notes.end(held, held.lease().loss().isEmpty() ? leaveFor() : Duration.ZERO);
         }
     }
 }

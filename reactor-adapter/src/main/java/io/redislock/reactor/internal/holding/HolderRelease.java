@@ -1,8 +1,10 @@
 package io.redislock.reactor.internal.holding;
 
 import io.redislock.LockLoss;
+import io.redislock.LockOptions;
+import io.redislock.internal.lease.Lease;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.holding.Release.Outcome;
+import io.redislock.reactor.internal.holding.Releases.Outcome;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.Log;
@@ -21,7 +23,7 @@ import reactor.util.context.ContextView;
  * The release of a lock by its holder. It happens once, and all who release the lock get its outcome:
  * <pre>
  *   begun ---- the work has ended, a caller waits ---- handed on ------- confirmed later, by the {@link SharedLease}
- *         ---- otherwise ----------------------------- key released ---- answered by the server, see {@link Release}
+ *         ---- otherwise ----------------------------- key released ---- answered by the server, see {@link Releases}
  * </pre>
  */
 public final class HolderRelease {
@@ -33,15 +35,17 @@ public final class HolderRelease {
             AtomicIntegerFieldUpdater.newUpdater(HolderRelease.class, "begun");
 
     private final HeldLease held;
-    private final LockEnvironment environment;
+    private final Leases leases;
     private final Sinks.One<Outcome> outcome = Sinks.unsafe().one(); // there is one outcome
     private volatile int begun;
     private ContextView context = Context.empty();
+    /** Until there is an outcome, or a release of the key, which closing awaits too. */
+    private Closing.@Nullable Pending pending;
     private volatile @Nullable LockLoss foundLoss;
 
     HolderRelease(HeldLease held) {
         this.held = held;
-        this.environment = held.environment();
+        this.leases = held.leases();
     }
 
     public HeldLease held() {
@@ -66,11 +70,11 @@ public final class HolderRelease {
         if (!BEGUN.compareAndSet(this, 0, 1)) {
             return;
         }
-        environment.closing().begin(); // until there is an outcome, or a release of the key, which closing awaits too
+        pending = leases.closing.delayClose();
         context = caller;
         Steps.run(held::end);
         WorkEnd work = WorkEnd.before(caller);
-        if (work == null || held.sharing().isShared() || !environment.events().isWaitedFor(held)
+        if (work == null || held.sharing().isShared() || !leases.events.isWaitedFor(held)
                 || !new HandOff().plan(work)) {
             releaseKey();
         }
@@ -82,10 +86,10 @@ public final class HolderRelease {
         private final AtomicBoolean decided = new AtomicBoolean();
 
         boolean plan(WorkEnd work) {
-            if (!environment.store().afterwards(held.owned().key(), work == WorkEnd.ON_ALL_THREADS, this::handOn)) {
+            if (!leases.store.afterwards(held.owned().key(), work == WorkEnd.ON_ALL_THREADS, this::handOn)) {
                 return false;
             }
-            environment.deadlines().set(this, HAND_OFF_PATIENCE);
+            leases.deadlines.set(this, HAND_OFF_PATIENCE);
             if (decided.get()) {
                 unset(); // the loop was faster
             }
@@ -95,7 +99,7 @@ public final class HolderRelease {
         private void handOn() {
             if (decided.compareAndSet(false, true)) {
                 unset();
-                environment.events().handOn(HolderRelease.this);
+                leases.events.handOn(HolderRelease.this);
             }
         }
 
@@ -107,9 +111,29 @@ public final class HolderRelease {
         }
     }
 
+    /**
+     * The lease as that of the next holder; {@code null} when that would differ from a lease of its own: when the key
+     * may change without the next holder, or when another than this holder may use its owner value.
+     */
+    public @Nullable HeldLease handOnTo(LockOptions next) {
+        OwnedKey owned = held.owned();
+        Lease lease = held.lease();
+        SharedLease earlier = held.shared();
+        SharedLease shared = earlier == null ? new SharedLease(leases.store, leases.events, owned) : earlier;
+        boolean alike = !owned.options().isFenced() && HeldLease.serves(owned.options(), next)
+                && next.commandTimeout().equals(owned.options().commandTimeout())
+                && shared.mayBeHandedOn(lease.validity().remaining(leases.clock))
+                && lease.loss().isEmpty() && lease.isBeforeDeadline() && held.time().leaveFor().toMillis() <= 0;
+        if (!alike || held.isWithheld() || held.isRevoked() || !held.detachFromKey()) {
+            return null;
+        }
+        return new HeldLease(leases, new OwnedKey(owned.key(), owned.value(), next, false), lease.validity(),
+                held.fencingToken(), shared);
+    }
+
     /** The lock was handed on to the holder of this lease, which confirms the release. */
     public void handedOnTo(HeldLease next) {
-        environment.listener().released(held.options().name(), held.key(), held.heldFor());
+        leases.signals.listener().released(held.options().name(), held.key(), held.heldFor());
         Objects.requireNonNull(next.shared(), "handed on").confirm(this);
     }
 
@@ -120,7 +144,7 @@ public final class HolderRelease {
             held.logLoss(foundLoss, held.heldFor()); // the listener was told of the release, and each lock has one end
         }
         signal(proven, () -> { });
-        environment.closing().end();
+        Objects.requireNonNull(pending, "begun").done();
     }
 
     /** Releases the key on the server. */
@@ -129,17 +153,23 @@ public final class HolderRelease {
         if (shared != null) {
             shared.ending();
         }
-        Release release = Release.awaited(environment, held.owned(), held.time().keyMayLiveFor(),
-                held.time().leaveFor(), context, this::answered);
-        environment.closing().end();
-        held.stopExtensions(() -> send(release));
+        Extensions extensions = held.startedExtensions();
+        Duration keyLife = extensions == null ? held.options().expiry() : extensions.keyMayLiveFor();
+        Releases.Release release =
+                leases.releases.awaited(held.owned(), keyLife, held.time().leaveFor(), context, this::answered);
+        Objects.requireNonNull(pending, "begun").done();
+        if (extensions == null) {
+            send(release);
+        } else {
+            extensions.stop(() -> send(release));
+        }
     }
 
     /** The attempt of the next waiter follows in the same write: one round trip for both. */
-    private void send(Release release) {
-        environment.store().together(held.owned().key(), () -> {
+    private void send(Releases.Release release) {
+        leases.store.together(held.owned().key(), () -> {
             release.start();
-            environment.events().releaseSent(held);
+            leases.events.releaseSent(held);
         });
     }
 
@@ -148,13 +178,13 @@ public final class HolderRelease {
         boolean released = held.lease().loss().isEmpty() && !held.isWithheld() && !held.isRevoked();
         Duration heldFor = held.heldFor();
         if (foundLoss != null && held.sharing().isShared()) {
-            environment.events().changed(held.owned().key().onTheWire()); // the others may have lost it as well
+            leases.events.changed(held.owned().key().onTheWire()); // the others may have lost it as well
         }
         signal(answer, () -> {
             if (foundLoss != null) {
                 held.reportLoss(foundLoss, heldFor);
             } else if (released) {
-                environment.listener().released(held.options().name(), held.key(), heldFor);
+                leases.signals.listener().released(held.options().name(), held.key(), heldFor);
             }
         });
         SharedLease shared = held.shared();
@@ -167,16 +197,16 @@ public final class HolderRelease {
     private void signal(Outcome known, Runnable reportEnd) {
         Runnable signal = () -> {
             if (known == Outcome.UNANSWERED) {
-                environment.listener().releaseFailed(held.options().name(), held.key());
+                leases.signals.listener().releaseFailed(held.options().name(), held.key());
             }
             reportEnd.run();
             Steps.run(() -> outcome.tryEmitValue(known));
         };
         if (foundLoss != null || held.lease().loss().isPresent() || held.isRevoked()) {
             // Leases are often lost together. On the event loop, one slow error handler would hold up all the others.
-            held.afterLossReport(() -> environment.deliverElsewhere(signal));
+            held.afterLossReport(() -> leases.signals.deliverElsewhere(signal));
         } else {
-            environment.deliver(held.owned().key(), signal);
+            leases.signals.deliver(held.owned().key(), signal);
         }
     }
 

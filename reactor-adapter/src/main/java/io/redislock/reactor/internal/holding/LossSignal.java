@@ -13,7 +13,7 @@ import reactor.core.publisher.Sinks;
  * The end of a lease, for its subscribers. A loss reaches each of them in a task of its own, so that neither a slow
  * listener nor a slow subscriber keeps the work running.
  */
-final class LossSignal {
+final class LossSignal implements Executor {
 
     /** Needs no serializing: the lease decides whether it was lost or released first. */
     private final Sinks.One<LockLoss> sink = Sinks.unsafe().one();
@@ -22,11 +22,12 @@ final class LossSignal {
 
     /** Emits the reason once lost; completes empty once released before that. */
     Mono<LockLoss> asMono() {
-        return new MonoSignalOn<>(sink.asMono(), this::deliver);
+        return new MonoSignalOn<>(sink.asMono(), this);
     }
 
-    /** A subscriber that comes after the announcement gets the reason at once. */
-    private void deliver(Runnable signal) {
+    /** Delivers one subscriber's signal. A subscriber that comes after the announcement gets the reason at once. */
+    @Override
+    public void execute(Runnable signal) {
         Announcement present = announcement;
         if (present != null && present.thread == Thread.currentThread()) {
             present.add(signal);

@@ -16,22 +16,24 @@ import reactor.core.publisher.Mono;
 final class OwnershipCheck {
 
     private static final Duration FIRST_GAP = Duration.ofMillis(50);
-    /** Harmless changes are normal on a shared key and with Redlock, and must not delay the news of a loss. */
+    /** Harmless changes are normal on a shared key and with Redlock, and must not delay the report of a loss. */
     private static final Duration LONGEST_SHARED_GAP = FIRST_GAP.multipliedBy(8);
     /** After this many gaps without a change, the next check is made at once again. */
     private static final int QUIET_GAPS = 10;
     private static final int SHARE_OF_EXPIRY = 3;
 
-    private final HeldLease held;
+    private final OwnedLease held;
+    private final LockStore store;
     private final Duration longestGap;
     /** Changes that no check has covered yet. */
     private final AtomicInteger changes = new AtomicInteger();
     private Duration gap = Duration.ZERO;
     private long lastNanos;
 
-    OwnershipCheck(HeldLease held) {
+    OwnershipCheck(OwnedLease held, LockStore store) {
         this.held = held;
-        this.longestGap = held.environment().store().changesWhileHeld(held.owned().key()) ? LONGEST_SHARED_GAP
+        this.store = store;
+        this.longestGap = store.changesWhileHeld(held.owned().key()) ? LONGEST_SHARED_GAP
                 : held.options().expiry().dividedBy(SHARE_OF_EXPIRY);
         this.lastNanos = now();
     }
@@ -50,7 +52,7 @@ final class OwnershipCheck {
         if (wait.isNegative() || wait.isZero()) {
             check();
         } else {
-            held.environment().clock().delay(wait).subscribe(tick -> check());
+            held.clock().delay(wait).subscribe(tick -> check());
         }
     }
 
@@ -65,7 +67,6 @@ final class OwnershipCheck {
 
     /** Only reads: a lease among several is prolonged by less than it has left. */
     private Mono<OwnedReply> whose() {
-        LockStore store = held.environment().store();
         OwnedKey owned = held.owned();
         Duration timeout = held.options().commandTimeout();
         return held.sharing().isShared()
@@ -74,7 +75,7 @@ final class OwnershipCheck {
     }
 
     private void decide(OwnedReply reply, int seen) {
-        LockLoss loss = Release.Outcome.of(reply, false).loss();
+        LockLoss loss = Releases.Outcome.of(reply, false).loss();
         if (loss != null) {
             held.lease().lose(loss);
         } else if (changes.addAndGet(-seen) != 0) {
@@ -95,6 +96,6 @@ final class OwnershipCheck {
     }
 
     private long now() {
-        return held.environment().clock().nanoTime();
+        return held.clock().nanoTime();
     }
 }

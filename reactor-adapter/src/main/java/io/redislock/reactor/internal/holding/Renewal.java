@@ -1,11 +1,13 @@
 package io.redislock.reactor.internal.holding;
 
+import io.redislock.LockOptions;
 import io.redislock.internal.lease.RenewalSchedule;
+import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.time.Deadline;
+import io.redislock.reactor.internal.time.Log;
 import java.lang.ref.WeakReference;
 import java.time.Duration;
-import reactor.util.context.ContextView;
 
 /**
  * Renews a lease from its acquisition until it ends. Each renewal is planned when the last one was answered,
@@ -20,20 +22,26 @@ final class Renewal extends Deadline {
     private static final int PARTS = 80;
     /** The multiplier of Fibonacci hashing, which spreads the beats of similar keys. */
     private static final long GOLDEN_RATIO = 0x9E3779B9L;
+    /** A lease that was reserved for less than such a part of its expiry is not worth an extension. */
+    private static final int NEGLIGIBLE_PART = 50;
+    private static final Log LOG = Log.of("io.redislock.reactor.RedisLock");
 
     private final HeldLease held;
     private final WeakReference<Object> handle;
-    private final ContextView context;
     private volatile boolean stopped;
 
-    Renewal(HeldLease held, Object handle, ContextView context) {
+    Renewal(HeldLease held, Object handle) {
         this.held = held;
         this.handle = new WeakReference<>(handle);
-        this.context = context;
     }
 
-    void begin() {
-        planNext(); // it may have been delivered late
+    /** The lease was only renewed while it was reserved. One last extension gives the work its whole expiry. */
+    void endReservation(Duration reservedFor) {
+        stop();
+        LockOptions options = held.options();
+        if (reservedFor.toNanos() > options.expiry().toNanos() / NEGLIGIBLE_PART) {
+            held.extend(options.expiry(), options.commandTimeout(), true, held.context()).start().run();
+        }
     }
 
     /** Plans no further renewal. {@link Extensions} takes care of one in flight. */
@@ -44,13 +52,13 @@ final class Renewal extends Deadline {
 
     /** Not kept, because it would add to each held lock. */
     private RenewalSchedule schedule() {
-        return new RenewalSchedule(held.options().expiry(), held.environment().clock().random());
+        return new RenewalSchedule(held.options().expiry(), held.clock().random());
     }
 
     /** The leases of a shared key fall due together, so that they share {@link Batches}. Each key has its own beat. */
-    private void planNext() {
+    void planNext() {
         if (held.sharing().isShared()) {
-            long now = held.environment().clock().nanoTime() + held.owned().key().hashCode() * GOLDEN_RATIO;
+            long now = held.clock().nanoTime() + held.owned().key().hashCode() * GOLDEN_RATIO;
             set(schedule().period(), schedule().untilNextBeat(held.lease().remaining(), now));
         } else {
             plan(schedule().untilNext(held.lease().remaining()));
@@ -65,7 +73,7 @@ final class Renewal extends Deadline {
     }
 
     private void set(Duration kind, Duration in) {
-        held.environment().deadlines().set(this, kind, in);
+        held.leases().deadlines.set(this, kind, in);
         if (stopped) {
             unset(); // it was stopped in between
         }
@@ -77,14 +85,17 @@ final class Renewal extends Deadline {
             return;
         }
         if (handle.get() == null) {
-            held.onDropped();
+            LOG.warn("The lock {} was dropped without a release after {} ms and is released now: "
+                    + "use withLock or usingWhen", WireText.shown(held.key()), held.heldFor().toMillis());
+            held.releaseNow(held.context());
             return;
         }
         Duration timeout = schedule().timeout(held.options().commandTimeout());
-        new SubscribedFirst<>(with -> held.extend(held.options().expiry(), timeout, true, context)).subscribe(ours -> {
-            if (ours) {
-                planNext();
-            }
-        }, failure -> plan(schedule().untilRetry()));
+        new SubscribedFirst<>(with -> held.extend(held.options().expiry(), timeout, true, held.context()))
+                .subscribe(ours -> {
+                    if (ours) {
+                        planNext();
+                    }
+                }, failure -> plan(schedule().untilRetry()));
     }
 }

@@ -4,8 +4,10 @@ import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
+import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.Replicated;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -19,15 +21,19 @@ public final class ReplicaWait {
     private static final Duration SHORTEST_EXPIRY = Duration.ofMillis(1);
     private static final String INTERRUPTED = "the connection to the primary was lost while waiting for replicas";
 
-    private final LockEnvironment environment;
+    private final LockStore store;
+    private final Time clock;
+    private final Signals signals;
     private final OwnedKey owned;
     private final Supplier<Duration> timeLeft;
 
     /** @param timeout begins now */
-    public ReplicaWait(LockEnvironment environment, OwnedKey owned, Duration timeout) {
-        this.environment = environment;
+    ReplicaWait(LockStore store, Time clock, Signals signals, OwnedKey owned, Duration timeout) {
+        this.store = store;
+        this.clock = clock;
+        this.signals = signals;
         this.owned = owned;
-        this.timeLeft = environment.countdown(timeout);
+        this.timeLeft = clock.countdown(timeout);
     }
 
     /** Emits {@code DONE}, or fails, also after a reconnect. */
@@ -40,18 +46,17 @@ public final class ReplicaWait {
      * expiry, and that is awaited instead. Emits {@code DONE}, or what has become of the key.
      */
     public Mono<OwnedReply> acrossReconnects(Answer<?> answer, Duration expiry, @Nullable Fencing fencing) {
-        Supplier<Duration> expiryLeft = environment.countdown(expiry);
+        Supplier<Duration> expiryLeft = clock.countdown(expiry);
         return await(answer, () -> prolong(expiryLeft.get(), fencing).flatMap(again -> again.reply() == OwnedReply.DONE
                 ? acrossReconnects(again, expiryLeft.get(), fencing) : Mono.just(again.reply())));
     }
 
     private Mono<OwnedReply> await(Answer<?> answer, Supplier<Mono<OwnedReply>> ifInterrupted) {
-        return environment.store()
-                .replicated(owned.key(), answer, RequiredReplicas.of(owned.options()), timeLeft.get())
+        return store.replicated(owned.key(), answer, RequiredReplicas.of(owned.options()), timeLeft.get())
                 .flatMap(outcome -> {
                     if (outcome == Replicated.NO_REPLICA) {
-                        environment.signalPromptly(
-                                () -> environment.listener().unreplicated(owned.options().name(), owned.key().name()));
+                        signals.signalPromptly(
+                                () -> signals.listener().unreplicated(owned.options().name(), owned.key().name()));
                     }
                     return outcome == Replicated.INTERRUPTED ? ifInterrupted.get() : Mono.just(OwnedReply.DONE);
                 });
@@ -63,7 +68,7 @@ public final class ReplicaWait {
             return Mono.error(StoreFailure.outcomeUnknown(INTERRUPTED, null));
         }
         Duration positive = Collections.max(List.of(expiry, SHORTEST_EXPIRY));
-        return environment.store().prolong(owned.key(), owned.value(), positive, fencing, timeout)
+        return store.prolong(owned.key(), owned.value(), positive, fencing, timeout)
                 .onErrorMap(StoreFailure.class, failure -> // the first write has run, even if this one has not
                         StoreFailure.outcomeUnknown(INTERRUPTED + ": " + failure.getMessage(), failure.getCause()));
     }

@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.holding;
 
-import io.redislock.reactor.internal.holding.Release.Outcome;
+import io.redislock.reactor.internal.holding.Releases.Outcome;
+import io.redislock.reactor.internal.store.LockStore;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -9,10 +10,10 @@ import org.jspecify.annotations.Nullable;
 /**
  * A lease on the server that several callers of this process hold in turn. Nothing is written when the lock is handed
  * on. To Redis and to other processes this is one holder, so the proof that two processes exclude each other stays as
- * it is. A release is confirmed by a question that was sent after it, and finds the key still ours:
+ * it is. A release is confirmed by an ownership check that was sent after it, and finds the key still ours:
  * <pre>
  *   holders    A            | B | C | D              |
- *   commands   acquisition  question    question     release
+ *   commands   acquisition  check       check        release
  *   confirmed                           A     B, C   D
  * </pre>
  */
@@ -21,21 +22,23 @@ final class SharedLease {
     /** In percent: each holder has nearly all of the expiry that it asked for. */
     private static final int LEAST_OF_EXPIRY = 95;
 
-    private final LockEnvironment environment;
+    private final LockStore store;
+    private final LeaseEvents events;
     private final OwnedKey owned;
     private final long leastNanos;
     /** Of holders that have handed the lock on, in this order, without an outcome yet. */
     private final List<HolderRelease> unconfirmed = new ArrayList<>();
-    /** For how many of them the question in flight was sent; zero when there is none. */
+    /** For how many of them the check in flight was sent; zero when there is none. */
     private int asked;
-    /** The last holder's release is being sent. A question may run after it, and then finds no key of ours. */
+    /** The last holder's release is being sent. A check may run after it, and then finds no key of ours. */
     private boolean ending;
     private @Nullable Outcome end;
     /** The present holder knows the owner value and may have released by it: that is no loss of those before it. */
     private volatile boolean valueShown;
 
-    SharedLease(LockEnvironment environment, OwnedKey owned) {
-        this.environment = environment;
+    SharedLease(LockStore store, LeaseEvents events, OwnedKey owned) {
+        this.store = store;
+        this.events = events;
         this.owned = owned;
         this.leastNanos = owned.options().expiry().toNanos() / 100 * LEAST_OF_EXPIRY;
     }
@@ -50,7 +53,7 @@ final class SharedLease {
         synchronized (this) {
             unconfirmed.add(release);
             if (end == null && (asked > 0 || ending)) {
-                return; // the next question is for it, or the last release
+                return; // the next check is for it, or the last release
             }
             asked = unconfirmed.size();
         }
@@ -65,7 +68,7 @@ final class SharedLease {
         valueShown = true;
     }
 
-    /** The last holder releases the key. There are no further questions: the outcome counts for all. */
+    /** The last holder releases the key. There are no further checks: the outcome counts for all. */
     synchronized void ending() {
         ending = true;
     }
@@ -79,9 +82,9 @@ final class SharedLease {
         answered(outcome);
     }
 
-    /** Asks whether the key is ours. Only reads: the question may run after the last release. */
+    /** Asks whether the key is ours. Only reads: the check may run after the last release. */
     private void ask(HolderRelease last) {
-        environment.store().query(owned.key(), owned.options().commandTimeout())
+        store.query(owned.key(), owned.options().commandTimeout())
                 .subscribe(answer -> replied(Outcome.of(owned.whose(answer.reply()), answer.resent())),
                         failure -> replied(Outcome.UNANSWERED), null, last.context());
     }
@@ -91,11 +94,11 @@ final class SharedLease {
         synchronized (this) {
             last = ending;
             if (outcome == Outcome.UNANSWERED) {
-                asked = unconfirmed.size(); // a release waits for one question that times out, not for two
+                asked = unconfirmed.size(); // a release waits for one check that times out, not for two
             }
         }
         if (outcome != Outcome.DELETED && !last) {
-            environment.events().changed(owned.key().onTheWire()); // the present holder may have lost it as well
+            events.changed(owned.key().onTheWire()); // the present holder may have lost it as well
         }
         if (!last || outcome == Outcome.DELETED || outcome == Outcome.UNANSWERED) {
             answered(outcome); // else the last release may have deleted the key before, and its outcome counts

@@ -5,11 +5,14 @@ import io.redislock.LockOptions;
 import io.redislock.internal.protocol.HolderNote;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.StoredLock;
-import io.redislock.reactor.internal.holding.LockEnvironment;
+import io.redislock.reactor.internal.holding.Closing;
+import io.redislock.reactor.internal.holding.HolderNotes;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.overload.Admission;
 import io.redislock.reactor.internal.overload.SingleCall;
+import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.waiting.LockTable;
 import java.time.Duration;
 import java.time.Instant;
@@ -26,24 +29,31 @@ public final class Inspection implements MonoDiscardOnCancel.Source<LockInfo> {
 
     private static final int NOTES_AT_ONCE = 32;
 
-    private final LockEnvironment environment;
+    private final LockStore store;
+    private final Time clock;
+    private final Closing closing;
+    private final HolderNotes ownNotes;
     private final LockTable table;
     private final LockKey key;
     private final Duration timeout;
     private final SingleCall<StoredLock> call;
     private final Map<String, HolderNote> notes = new ConcurrentHashMap<>();
 
-    public Inspection(LockEnvironment environment, LockTable table, LockKey key, LockOptions options) {
-        this.environment = environment;
+    public Inspection(LockStore store, Time clock, Closing closing, HolderNotes ownNotes, LockTable table, LockKey key,
+            LockOptions options) {
+        this.store = store;
+        this.clock = clock;
+        this.closing = closing;
+        this.ownNotes = ownNotes;
         this.table = table;
         this.key = key;
         this.timeout = options.commandTimeout();
-        this.call = new SingleCall<>(options, left -> environment.store().inspection().leases(key, left));
+        this.call = new SingleCall<>(options, left -> store.inspection().leases(key, left));
     }
 
     @Override
     public Mono<LockInfo> run() {
-        if (environment.closing().isClosed()) {
+        if (closing.isClosed()) {
             return Mono.error(Unavailable.closed(key));
         }
         return call.run(table.admission(), key, Admission.Origin.QUERY,
@@ -57,13 +67,13 @@ public final class Inspection implements MonoDiscardOnCancel.Source<LockInfo> {
 
     /** A holder whose note cannot be read in time stays unknown. */
     private Flux<String> readNotes(StoredLock stored) {
-        table.holders(key).forEach(held -> notes.put(held.owned().value(), environment.notes().about(held)));
+        table.holders(key).forEach(held -> notes.put(held.owned().value(), ownNotes.about(held)));
         return Flux.fromIterable(stored.leases().keySet())
                 .filter(owner -> !notes.containsKey(owner))
-                .flatMap(owner -> environment.store().inspection().note(key, owner, timeout)
+                .flatMap(owner -> store.inspection().note(key, owner, timeout)
                         .doOnNext(text -> HolderNote.parse(text).ifPresent(note -> notes.put(owner, note)))
                         .onErrorComplete(), NOTES_AT_ONCE)
-                .takeUntilOther(environment.clock().delay(timeout));
+                .takeUntilOther(clock.delay(timeout));
     }
 
     private LockInfo.Holder holder(String owner, long remainingMillis) {

@@ -59,9 +59,9 @@ public final class LocalHolds {
     }
 
     private static LocalHold describe(HeldLease held) {
-        LocalHold.Stage stage = held.claims().activities().stream().flatMap(List::stream).map(Activity::stage)
+        LocalHold.Stage stage = held.holders().activities().stream().map(Activity::stage)
                 .max(Comparator.naturalOrder()).orElse(LocalHold.Stage.WORK);
         OptionalLong token = held.options().isFenced() ? OptionalLong.of(held.fencingToken()) : OptionalLong.empty();
-        return new LocalHold(held.key(), held.heldFor(), held.remaining(), token, stage, held.isRevoked());
+        return new LocalHold(held.key(), held.heldFor(), held.time().remaining(), token, stage, held.isRevoked());
     }
 }

@@ -17,6 +17,11 @@ public final class SubscribedFirst<T> extends Mono<T> {
      * @param start starts the step; does nothing if it was started before
      */
     public record Step<T>(Mono<T> outcome, Runnable start) {
+
+        /** A step with nothing left to do. */
+        public static <T> Step<T> of(T outcome) {
+            return new Step<>(Mono.just(outcome), () -> { });
+        }
     }
 
     private final Function<? super ContextView, Step<T>> steps;

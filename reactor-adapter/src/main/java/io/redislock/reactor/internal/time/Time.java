@@ -4,6 +4,7 @@ import io.redislock.internal.lease.LeaseClock;
 import java.time.Duration;
 import java.util.Random;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.function.Supplier;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
@@ -48,6 +49,12 @@ public interface Time extends LeaseClock {
     /** Disposing the result never interrupts a task that has started. */
     default Disposable schedule(Runnable task, Duration in) {
         return new Timer(timers(), task, in);
+    }
+
+    /** Tells what is left of a timeout that begins now. */
+    default Supplier<Duration> countdown(Duration timeout) {
+        long startNanos = nanoTime();
+        return () -> timeout.minusNanos(nanoTime() - startNanos);
     }
 
     /** Emits on the timer's thread. */

@@ -6,20 +6,17 @@ import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.reactor.internal.holding.HeldLease;
-import io.redislock.reactor.internal.holding.LockEnvironment;
 import io.redislock.reactor.internal.holding.OwnedKey;
-import io.redislock.reactor.internal.holding.Release;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.overload.Ticket;
 import io.redislock.reactor.internal.store.Answer;
-import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
@@ -59,11 +56,9 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
         try {
             LockOptions options = waiter.options();
             Duration expiry = options.expiry();
-            List<OwnerToken> tokens = leases == 1 ? List.of(environment().tokens().next())
-                    : Stream.generate(environment().tokens()::next).limit(leases).toList();
-            claim = new Claim(tokens, Validity.ofCommandSentNow(environment().clock(), expiry), timeout, waiter.now());
-            Fencing fencing = environment().fencing(options, expiry, AcquireReply.NO_FENCING_TOKEN, waiter.context());
-            LockEnvironment.send(environment().batches().acquire(waiter.key(), tokens, expiry, fencing, timeout), this);
+            List<OwnerToken> tokens = waiter.leases().newTokens(leases);
+            claim = new Claim(tokens, Validity.ofCommandSentNow(clock(), expiry), timeout, waiter.now());
+            waiter.leases().acquire(waiter.key(), tokens, options, timeout, this);
         } catch (RejectedExecutionException shutDown) { // there are no timers any more
             onError(shutDown);
         }
@@ -85,7 +80,7 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
 
     /** Whether a lease that it gives would be over already. */
     boolean isOver() {
-        return claim().validity.isOver(environment().clock());
+        return claim().validity.isOver(clock());
     }
 
     /** How long it has waited for admission while Redis was prompt. */
@@ -97,7 +92,7 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
     /** The acquired lock, as a lease of the given waiter. */
     HeldLease lease(int index, Waiter holder, Answer<AcquireReply> answer) {
         OwnedKey acquired = owned(index, holder, answer.resent());
-        return new HeldLease(environment(), acquired, claim().validity, answer.reply().fencingToken());
+        return new HeldLease(waiter.leases(), acquired, claim().validity, answer.reply().fencingToken());
     }
 
     /** Gives the lease to its waiter, once the replicas that it wants have acknowledged it. */
@@ -127,15 +122,15 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
 
     private void release(int from, int to, boolean copyMayFollow) {
         for (int index = from; index < to; index++) {
-            Release.inBackground(environment(), owned(index, waiter, copyMayFollow), waiter.options().expiry(),
-                    currentContext()).start();
+            waiter.leases().releaseInBackground(owned(index, waiter, copyMayFollow), waiter.options().expiry(),
+                    currentContext());
         }
     }
 
     /** Releases the key that it may have acquired although it failed. */
     void cleanUpAfter(Throwable failure) {
         if (failure instanceof StoreFailure store) {
-            environment().closing().whenOver(store, this::releaseAll);
+            waiter.table().closing().whenOver(store, this::releaseAll);
         }
     }
 
@@ -143,8 +138,8 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
         return new OwnedKey(waiter.key(), claim().tokens.get(index).value(), holder.options(), copyMayFollow);
     }
 
-    private LockEnvironment environment() {
-        return waiter.environment();
+    private Time clock() {
+        return waiter.table().clock();
     }
 
     /** Reports to the entry how a command ends that had no answer in time. */

@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.waiting;
 
 import io.redislock.internal.lease.Validity;
+import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.HolderRelease;
 import io.redislock.reactor.internal.operator.Steps;
@@ -26,7 +27,7 @@ import reactor.core.Disposables;
  * {@link Waiting#decide} finds out what to do now. The commands and signals that follow from it run after that, outside
  * the monitor, on the thread that brought the event.
  */
-final class LockEntry {
+final class LockEntry extends Closing.Pending {
 
     private static final Disposable NO_TIMER = Disposables.disposed();
 
@@ -43,6 +44,7 @@ final class LockEntry {
     private final Steps steps = new Steps();
 
     LockEntry(LockTable table, String key) {
+        super(table.closing());
         this.table = table;
         this.key = key;
         this.turn = table.queues().recall(key, table.now());
@@ -245,6 +247,7 @@ final class LockEntry {
 
     private boolean on(LongConsumer event) {
         Steps following;
+        Closing.Pending running;
         synchronized (this) {
             if (gone) {
                 return false;
@@ -255,7 +258,7 @@ final class LockEntry {
                 decide(waiting, now);
             }
             following = steps.take();
-            table.closing().begin(); // before the entry may end, so that closing waits for what follows
+            running = table.closing().delayClose(); // before the entry may end, so that closing waits for what follows
             if (waiting == null && holders.oldest() == null) {
                 gone = true;
                 turn.entryEnded(now);
@@ -264,7 +267,7 @@ final class LockEntry {
             }
         }
         following.run();
-        table.closing().end();
+        running.done();
         return true;
     }
 

@@ -6,6 +6,7 @@ import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.HolderRelease;
 import io.redislock.reactor.internal.holding.LeaseEvents;
+import io.redislock.reactor.internal.holding.Signals;
 import io.redislock.reactor.internal.overload.Admission;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
@@ -37,15 +38,25 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
     private final Map<String, LockEntry> entries = new ConcurrentHashMap<>();
     private final Closing closing;
     private final Admission admission;
+    private final Signals signals;
     private final ProcessQueues queues;
 
-    public LockTable(LockStore store, Time clock, Closing closing, Admission admission) {
+    public LockTable(LockStore store, Time clock, Closing closing, Admission admission, Signals signals) {
+        this.signals = signals;
         this.admission = admission;
         this.closing = closing;
         this.store = store;
         this.clock = clock;
         this.originNanos = clock.nanoTime();
         this.queues = new ProcessQueues(store, closing, clock);
+    }
+
+    LockStore store() {
+        return store;
+    }
+
+    Signals signals() {
+        return signals;
     }
 
     Time clock() {
@@ -86,10 +97,7 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
 
     private LockEntry entry(String key) {
         LockEntry known = entries.get(key);
-        return known != null ? known : entries.computeIfAbsent(key, absent -> {
-            closing.begin();
-            return new LockEntry(this, absent);
-        });
+        return known != null ? known : entries.computeIfAbsent(key, absent -> new LockEntry(this, absent));
     }
 
     void leave(Waiter waiter) {
@@ -153,7 +161,7 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
     /** The entry has ended. */
     void remove(String key, LockEntry entry) {
         entries.remove(key, entry);
-        closing.end();
+        entry.done();
     }
 
     /** The leases that are held on one key. */

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.waiting;
 
+import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.store.QueueStore;
 import java.time.Duration;
 import java.util.Optional;
@@ -42,6 +43,7 @@ final class Place {
     private final String id;
     private final Runnable onRival;
     private final Runnable onChange;
+    private final Closing.Pending pending;
     private final Disposable.Swap upkeep = Disposables.swap();
     private final Disposable.Swap reread = Disposables.swap();
 
@@ -60,7 +62,9 @@ final class Place {
      * @param onRival called when another process was the last to join, even if this place is left by then
      * @param onChange called when the state has changed
      */
-    Place(ProcessQueues queues, QueueStore store, String key, String id, Runnable onRival, Runnable onChange) {
+    Place(ProcessQueues queues, QueueStore store, String key, String id, Runnable onRival, Runnable onChange,
+            Closing.Pending pending) {
+        this.pending = pending;
         this.onRival = onRival;
         this.queues = queues;
         this.store = store;
@@ -212,7 +216,7 @@ final class Place {
         // Without rivals it goes, or this process would keep finding its own queue.
         Mono.whenDelayError(store.announce(ProcessQueues.node(key, id), ahead == null ? PASSED : ahead),
                         ahead != null || alone ? store.replace(ProcessQueues.tail(key), id, ahead) : Mono.empty())
-                .doOnTerminate(queues::left)
+                .doOnTerminate(() -> queues.left(pending))
                 .subscribe(null, queues::failed);
     }
 

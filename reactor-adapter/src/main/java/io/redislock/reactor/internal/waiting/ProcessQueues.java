@@ -89,14 +89,13 @@ final class ProcessQueues {
             return null;
         }
         places.incrementAndGet();
-        closing.begin();
         String id = process + joins.incrementAndGet() + RANK + waiter.kind().rank();
-        return new Place(this, queue.in(waiter.context()), key, id, onRival, onChange);
+        return new Place(this, queue.in(waiter.context()), key, id, onRival, onChange, closing.delayClose());
     }
 
-    void left() {
+    void left(Closing.Pending place) {
         places.decrementAndGet();
-        closing.end();
+        place.done();
     }
 
     /** Renews the tail to find out, because Redis would track a read of the absent key for ever. */

@@ -3,7 +3,6 @@ package io.redislock.reactor.internal.waiting;
 import io.redislock.LockLoss;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.reactor.internal.holding.HeldLease;
-import io.redislock.reactor.internal.holding.ReplicaWait;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Unavailable;
 import java.time.Duration;
@@ -40,7 +39,7 @@ final class ReplicatedGrant {
         loss.update(lease.lost().subscribe(reason -> fail(lost(reason))));
         Duration within = remaining.compareTo(timeout) < 0 ? remaining : timeout;
         // A server that has the owner value has the whole grant, with its expiry and its fencing token.
-        acknowledgement.update(new ReplicaWait(waiter.environment(), lease.owned(), within)
+        acknowledgement.update(lease.leases().replicaWait(lease.owned(), within)
                 .acrossReconnects(answer, Duration.ZERO, null)
                 .subscribe(this::answered, this::fail, null, waiter.context()));
     }

@@ -7,8 +7,9 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.Sharing;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.holding.HeldLease;
-import io.redislock.reactor.internal.holding.LockEnvironment;
+import io.redislock.reactor.internal.holding.Leases;
 import io.redislock.reactor.internal.operator.Backoff;
+import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.overload.Admission;
 import io.redislock.reactor.internal.work.WorkScope;
@@ -29,8 +30,7 @@ import reactor.util.context.Context;
  */
 public final class Waiter extends Mono<HeldLease> {
 
-
-    private final LockEnvironment environment;
+    private final Leases leases;
     private final LockTable table;
     private final LockKey key;
     private final Kind kind;
@@ -61,9 +61,9 @@ public final class Waiter extends Mono<HeldLease> {
     /**
      * @param emptyWhenBusy whether to complete empty, instead of failing, when the lock was busy to the end
      */
-    public Waiter(LockEnvironment environment, LockTable table, LockKey key, LockOptions options,
+    public Waiter(Leases leases, LockTable table, LockKey key, LockOptions options,
             boolean emptyWhenBusy) {
-        this.environment = environment;
+        this.leases = leases;
         this.table = table;
         this.key = key;
         this.kind = Kind.of(key.sharing());
@@ -120,15 +120,19 @@ public final class Waiter extends Mono<HeldLease> {
 
     /** Whether closing has come too far for this caller to get a lock. */
     boolean isRefused() {
-        return environment.closing().refusesLock(nested);
+        return table.closing().refusesLock(nested);
     }
 
     boolean isCancelled() {
         return cancelled;
     }
 
-    LockEnvironment environment() {
-        return environment;
+    Leases leases() {
+        return leases;
+    }
+
+    LockTable table() {
+        return table;
     }
 
     public LockKey key() {
@@ -247,9 +251,9 @@ public final class Waiter extends Mono<HeldLease> {
         waitingReported |= beginsToWait;
         List<Runnable> reports = unreported == null ? new ArrayList<>(1) : unreported;
         reports.add(() -> {
-            environment.listener().busyAttempt(options.name(), key.name(), attempt);
+            table.signals().listener().busyAttempt(options.name(), key.name(), attempt);
             if (beginsToWait) {
-                environment.listener().waiting(options.name(), key.name());
+                table.signals().listener().waiting(options.name(), key.name());
             }
             if (beginsToWait || !mayWait) {
                 Optional.ofNullable(whenWaiting).ifPresent(Runnable::run);
@@ -264,9 +268,9 @@ public final class Waiter extends Mono<HeldLease> {
 
     /** Leaves the event loop only after this, once the lease is being renewed. */
     void granted(HeldLease lease) {
-        environment.signalPromptly(() -> {
+        table.signals().signalPromptly(() -> {
             catchUp();
-            environment.listener().acquired(options.name(), key.name(), waited(), attempts);
+            table.signals().listener().acquired(options.name(), key.name(), waited(), attempts);
             try {
                 lease.begin(context()); // after the event, because the lease may be reported as lost from here on
             } catch (RuntimeException unexpected) { // the schedulers were shut down, for instance
@@ -286,7 +290,7 @@ public final class Waiter extends Mono<HeldLease> {
      */
     void notAcquired(@Nullable Duration holderRemaining, @Nullable Duration heldHereFor) {
         signal(() -> {
-            environment.listener().notAcquired(options.name(), key.name(), waited(), attempts);
+            table.signals().listener().notAcquired(options.name(), key.name(), waited(), attempts);
             waitEnded();
             if (emptyWhenBusy) {
                 subscriber().onComplete();
@@ -300,7 +304,7 @@ public final class Waiter extends Mono<HeldLease> {
     void unavailable(Throwable failure) {
         signal(() -> {
             if (failure instanceof LockUnavailableException unavailable) {
-                environment.listener().unavailable(options.name(), key.name(), waited(), unavailable);
+                table.signals().listener().unavailable(options.name(), key.name(), waited(), unavailable);
             }
             waitEnded();
             subscriber().onError(failure);
@@ -309,13 +313,13 @@ public final class Waiter extends Mono<HeldLease> {
 
     void abandoned() {
         signal(() -> {
-            environment.listener().abandoned(options.name(), key.name(), waited());
+            table.signals().listener().abandoned(options.name(), key.name(), waited());
             waitEnded();
         });
     }
 
     private void signal(Runnable outcome) {
-        environment.signal(key, () -> {
+        table.signals().signal(key, () -> {
             catchUp();
             outcome.run();
         });
@@ -341,7 +345,7 @@ public final class Waiter extends Mono<HeldLease> {
             admission().end(slot);
         }
         if (waitingReported) {
-            environment.listener().waitEnded(options.name(), key.name());
+            table.signals().listener().waitEnded(options.name(), key.name());
         }
     }
 

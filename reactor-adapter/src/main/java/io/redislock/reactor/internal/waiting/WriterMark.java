@@ -2,7 +2,8 @@ package io.redislock.reactor.internal.waiting;
 
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.Sharing;
-import io.redislock.reactor.internal.holding.LockEnvironment;
+import io.redislock.reactor.internal.holding.Closing;
+import io.redislock.reactor.internal.store.LockStore;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -22,14 +23,16 @@ final class WriterMark {
     /** Each renewal also removes the leases of dead readers. */
     private static final Duration RENEWAL = LIFE.dividedBy(3);
 
-    private final LockEnvironment environment;
+    private final LockStore store;
+    private final Closing closing;
     private final LockKey key;
     private final Context context;
     private final LockEntry entry;
     private long renewalNanos = LockTable.NEVER;
 
     WriterMark(LockEntry entry, Waiter writer) {
-        this.environment = writer.environment();
+        this.store = writer.table().store();
+        this.closing = writer.table().closing();
         this.key = writer.key().with(Sharing.READERS);
         this.context = writer.context();
         this.entry = entry;
@@ -52,21 +55,21 @@ final class WriterMark {
         if (writer != null && (isSet || writer.hasWaited()) && entry.turn().isFirstInQueue(entry, writer)) {
             if (!isSet || now >= renewalNanos) {
                 renewalNanos = LockTable.after(now, RENEWAL);
-                entry.steps().send(() -> send(environment.store().take(key, Sharing.WAITING_WRITER, LIFE, LIFE)));
+                entry.steps().send(() -> send(store.take(key, Sharing.WAITING_WRITER, LIFE, LIFE)));
             }
         } else if (isSet) {
             renewalNanos = LockTable.NEVER;
-            entry.steps().send(() -> send(environment.store().release(key, Sharing.WAITING_WRITER, LIFE)));
+            entry.steps().send(() -> send(store.release(key, Sharing.WAITING_WRITER, LIFE)));
         }
         return writer != null;
     }
 
     /** The server does not report a change to its author. */
     private void send(Mono<?> command) {
-        if (environment.store().unreachable(key, LIFE) == null) {
-            environment.closing().begin();
+        if (store.unreachable(key, LIFE) == null) {
+            Closing.Pending pending = closing.delayClose();
             command.contextWrite(context).onErrorComplete()
-                    .subscribe(answer -> entry.changed(), null, environment.closing()::end);
+                    .subscribe(answer -> entry.changed(), null, pending::done);
         }
     }
 }

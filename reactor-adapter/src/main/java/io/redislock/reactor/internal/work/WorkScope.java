@@ -255,10 +255,14 @@ public final class WorkScope {
         }
     }
 
-    /** Whether the work was revoked, and nothing has signalled that it has stopped. */
-    public boolean mayOutlastRevocation() {
+    public boolean isRevoked() {
+        return atRevocation != null;
+    }
+
+    /** An activity that ended by itself, before the cancel came, does not count: other work may have followed it. */
+    public boolean wasStoppedByRevocation() {
         List<Activity> revoked = atRevocation;
-        return revoked != null && revoked.stream().noneMatch(Activity::isStopped);
+        return revoked != null && revoked.stream().anyMatch(Activity::isStopped);
     }
 
     /** Defers the release of the enclosing locks until this scope has ended. */

@@ -38,11 +38,12 @@ class PlacePropertyTest implements QueueStore {
     void exactlyTheEarliestBecomesFirst() {
         Random random = new Random(1);
         Time virtual = Time.of(LeaseClock.system());
-        ProcessQueues queues = new ProcessQueues(null, new Closing(virtual), virtual);
+        Closing closing = new Closing(virtual);
+        ProcessQueues queues = new ProcessQueues(null, closing, virtual);
         for (int step = 0; step < 20_000; step++) {
             int event = random.nextInt(12);
             if (event == 0 && waiting.size() < 8) {
-                Place place = new Place(queues, this, "k", "p" + step, () -> { }, () -> { });
+                Place place = new Place(queues, this, "k", "p" + step, () -> { }, () -> { }, closing.delayClose());
                 waiting.add(place);
                 place.join();
             } else if (event == 1 && !waiting.isEmpty()) {

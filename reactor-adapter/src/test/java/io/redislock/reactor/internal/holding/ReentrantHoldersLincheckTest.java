@@ -20,7 +20,7 @@ import reactor.core.scheduler.Schedulers;
 import reactor.util.context.Context;
 
 @Tag("thorough")
-class ClaimsLincheckTest {
+class ReentrantHoldersLincheckTest {
 
     private static final RedisLock LOCK = Interleavings.unusedLock();
     private static final Time STOPPED = new Time() {
@@ -28,7 +28,6 @@ class ClaimsLincheckTest {
         public Scheduler timers() {
             return Schedulers.parallel();
         }
-
 
         @Override
         public long nanoTime() {
@@ -42,12 +41,12 @@ class ClaimsLincheckTest {
     };
 
     @Test
-    void onlyTheLastClaimReleasesTheKey() {
+    void onlyTheLastHolderReleasesTheKey() {
         explore(() -> {
-            Claims.Claim first = new Claims(new Closing(STOPPED)).first();
+            ReentrantHolders.Holder first = new ReentrantHolders(new Closing(STOPPED)).first();
             AtomicInteger releases = new AtomicInteger();
             Runnable nestedCall = () -> {
-                Claims.Claim joined = first.join(Context.empty());
+                ReentrantHolders.Holder joined = first.join(Context.empty());
                 if (joined != null) {
                     check(releases.get() == 0, "a joined lease is not released");
                     releases.addAndGet(joined.end(true) ? 1 : 0);
@@ -63,20 +62,20 @@ class ClaimsLincheckTest {
     @Test
     void lostLeaseIsReleasedAfterAllWorkDespiteABareHandle() {
         explore(() -> {
-            Claims claims = new Claims(new Closing(STOPPED));
+            ReentrantHolders holders = new ReentrantHolders(new Closing(STOPPED));
             WorkScope outer = new WorkScope(Context.empty());
             WorkScope inner = new WorkScope(Context.empty());
-            claims.grantTo(outer.acquiring(Context.empty()));
-            Claims.Claim joined = claims.first().join(inner.acquiring(Context.empty()));
-            claims.first().join(Context.empty());
+            holders.grantTo(outer.acquiring(Context.empty()));
+            ReentrantHolders.Holder joined = holders.first().join(inner.acquiring(Context.empty()));
+            holders.first().join(Context.empty());
             AtomicBoolean released = new AtomicBoolean();
-            Consumer<Claims.Claim> release = claim -> {
-                if (claim.end(false)) {
+            Consumer<ReentrantHolders.Holder> release = holder -> {
+                if (holder.end(false)) {
                     check(!outer.isRunning() && !inner.isRunning(), "no work runs at the release");
                     released.set(true);
                 }
             };
-            outer.begin(LOCK, () -> release.accept(claims.first()));
+            outer.begin(LOCK, () -> release.accept(holders.first()));
             inner.begin(LOCK, () -> release.accept(joined));
 
             inParallel(outer::exit, inner::exit);
@@ -89,12 +88,12 @@ class ClaimsLincheckTest {
     void drainRefusesOrAwaitsEachJobOnALeadersLease() {
         explore(() -> {
             Closing closing = new Closing(STOPPED);
-            Claims claims = new Claims(closing);
+            ReentrantHolders holders = new ReentrantHolders(closing);
             WorkScope term = new WorkScope(Context.empty());
             term.markTerm();
-            claims.grantTo(term.acquiring(Context.empty()));
+            holders.grantTo(term.acquiring(Context.empty()));
             Runnable job = () -> {
-                Claims.Claim joined = claims.first().join(Context.empty());
+                ReentrantHolders.Holder joined = holders.first().join(Context.empty());
                 check(closing.refusesLock(false) || !closing.isClosed(), "an admitted job is not cut off");
                 joined.end(true);
             };

@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.internal.protocol.HolderNote;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Log;
 import java.time.Duration;
 import java.util.HashMap;
@@ -10,29 +11,31 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
 /** The {@link HolderNote}s of one instance. A lease that finds no room for one tries again when it is extended. */
-public final class Notes {
+public final class HolderNotes {
 
     /** Shorter locks send no command for a note. */
     static final Duration AFTER = Duration.ofSeconds(1);
 
     /** Leaders may use as many again, so that other locks cannot crowd them out. */
     private static final int MOST = 1_000;
-    private static final Log LOG = Log.of(Notes.class);
+    private static final Log LOG = Log.of(HolderNotes.class);
 
     private final String instance;
-    private final Map<HeldLease, Note> notes = new HashMap<>();
+    private final LockStore store;
+    private final Map<OwnedLease, Note> notes = new HashMap<>();
 
-    public Notes(String instance) {
+    public HolderNotes(String instance, LockStore store) {
+        this.store = store;
         this.instance = instance;
     }
 
-    public HolderNote about(HeldLease held) {
-        return new HolderNote(instance, held.environment().clock().wallMillis() - held.heldFor().toMillis());
+    public HolderNote about(OwnedLease held) {
+        return new HolderNote(instance, held.clock().wallMillis() - held.heldFor().toMillis());
     }
 
     /** Makes the note last at least as long as the lease does now. */
-    void keep(HeldLease held) {
-        Note note = noteOf(held, held.claims().isOnlyATerm() ? 2 * MOST : MOST);
+    void keep(OwnedLease held) {
+        Note note = noteOf(held, held.holders().isOnlyATerm() ? 2 * MOST : MOST);
         if (note == null) {
             return;
         }
@@ -44,30 +47,30 @@ public final class Notes {
     }
 
     /** The lease is over, and its key stays for this long. */
-    void end(HeldLease held, Duration keyStays) {
+    void end(OwnedLease held, Duration keyStays) {
         Note note = remove(held);
         if (note != null) {
             note.set(keyStays);
         }
     }
 
-    private synchronized @Nullable Note noteOf(HeldLease held, int limit) {
+    private synchronized @Nullable Note noteOf(OwnedLease held, int limit) {
         return notes.size() < limit ? notes.computeIfAbsent(held, Note::new) : notes.get(held);
     }
 
-    private synchronized @Nullable Note remove(HeldLease held) {
+    private synchronized @Nullable Note remove(OwnedLease held) {
         return notes.remove(held);
     }
 
     private final class Note {
 
-        private final HeldLease held;
+        private final OwnedLease held;
         private final String text;
 
         /** The age of the hold at which the note expires. */
         private volatile Duration lastsUntil = Duration.ZERO;
 
-        Note(HeldLease held) {
+        Note(OwnedLease held) {
             this.held = held;
             this.text = about(held).text();
         }
@@ -83,7 +86,7 @@ public final class Notes {
 
         void set(Duration life) {
             OwnedKey owned = held.owned();
-            Mono.defer(() -> held.environment().store().inspection().setNote(owned.key(), owned.value(), text,
+            Mono.defer(() -> store.inspection().setNote(owned.key(), owned.value(), text,
                             Math.max(0, life.toMillis()), owned.options().commandTimeout()))
                     .contextWrite(held.context())
                     .subscribe(null, failure -> {

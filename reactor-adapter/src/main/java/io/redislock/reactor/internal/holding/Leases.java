@@ -1,0 +1,80 @@
+package io.redislock.reactor.internal.holding;
+
+import io.redislock.LockOptions;
+import io.redislock.internal.protocol.AcquireReply;
+import io.redislock.internal.protocol.LockKey;
+import io.redislock.internal.protocol.OwnerToken;
+import io.redislock.internal.protocol.OwnerTokens;
+import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.Fencing;
+import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.time.Deadlines;
+import io.redislock.reactor.internal.time.Time;
+import java.time.Duration;
+import java.util.List;
+import java.util.stream.Stream;
+import reactor.core.CoreSubscriber;
+import reactor.util.context.ContextView;
+
+/**
+ * Acquires the leases of one {@code ReactiveRedisLocks}. Its fields are what they share: a {@link HeldLease} has one
+ * reference to them all, which keeps it small, and gives each of its parts the ones that it uses.
+ */
+public final class Leases {
+
+    final LockStore store;
+    final OwnerTokens tokens;
+    final Time clock;
+    final Closing closing;
+    final Signals signals;
+    final LeaseEvents events;
+    final Duration fencingRetention;
+    final Deadlines deadlines;
+    final Batches batches;
+    final Releases releases;
+    final HolderNotes notes;
+
+    /** @param fencingRetention how long the last fencing token of a key is kept, at least */
+    public Leases(LockStore store, OwnerTokens tokens, Time clock, Closing closing, Signals signals,
+            LeaseEvents events, HolderNotes notes, Duration fencingRetention) {
+        this.store = store;
+        this.tokens = tokens;
+        this.clock = clock;
+        this.closing = closing;
+        this.signals = signals;
+        this.events = events;
+        this.notes = notes;
+        this.fencingRetention = fencingRetention;
+        this.deadlines = new Deadlines(clock);
+        this.batches = new Batches(store, deadlines);
+        this.releases = new Releases(store, batches, clock, closing, signals, events::releaseAnswered, events::changed);
+    }
+
+    /** New owner values for an acquisition of this many leases. */
+    public List<OwnerToken> newTokens(int count) {
+        return count == 1 ? List.of(tokens.next()) : Stream.generate(tokens::next).limit(count).toList();
+    }
+
+    /** Sends an acquisition with one lease for each owner value. */
+    public void acquire(LockKey key, List<OwnerToken> owners, LockOptions options, Duration timeout,
+            CoreSubscriber<Answer<AcquireReply>> subscriber) {
+        Fencing fencing = Extensions.fencing(options, options.expiry(), AcquireReply.NO_FENCING_TOKEN,
+                fencingRetention, subscriber.currentContext());
+        Batches.send(batches.acquire(key, owners, options.expiry(), fencing, timeout), subscriber);
+    }
+
+    /** See {@link Releases#inBackground}. */
+    public void releaseInBackground(OwnedKey owned, Duration keyLife, ContextView context) {
+        releases.inBackground(owned, keyLife, context);
+    }
+
+    /** @param timeout begins now */
+    public ReplicaWait replicaWait(OwnedKey owned, Duration timeout) {
+        return new ReplicaWait(store, clock, signals, owned, timeout);
+    }
+
+    /** Ends the timers that have no deadline left. */
+    public void close() {
+        deadlines.close();
+    }
+}
