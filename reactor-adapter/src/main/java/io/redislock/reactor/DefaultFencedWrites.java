@@ -13,7 +13,10 @@ import io.redislock.reactor.internal.lettuce.LettuceFencedStore;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.OwnConnections;
 import io.redislock.reactor.internal.operator.MonoSignalOn;
+import io.redislock.reactor.internal.store.Outages;
+import io.redislock.reactor.internal.store.Outages.Call;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Threads;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.work.CallerSignals;
@@ -34,13 +37,16 @@ final class DefaultFencedWrites implements FencedWrites {
     private final @Nullable Scheduler scheduler;
     private final Mono<Void> closing;
     private final Supplier<Duration> timeout;
+    private final Outages outages = new Outages(Time.SYSTEM, Log.of(FencedWrites.class), "Fenced writes fail: {}",
+            "Fenced writes succeed again");
 
     private DefaultFencedWrites(LettuceFencedStore store, @Nullable Scheduler scheduler, Supplier<Duration> timeout) {
         this.timeout = timeout;
         this.store = store;
         this.scheduler = scheduler;
         Disposable retained = THREADS.retain();
-        this.closing = new MonoSignalOn<>(store.close().doOnTerminate(retained::dispose).cache(), THREADS);
+        this.closing = new MonoSignalOn<>(
+                store.close().doFirst(outages::close).doOnTerminate(retained::dispose).cache(), THREADS);
     }
 
     static FencedWrites on(OwnConnections own) {
@@ -94,7 +100,7 @@ final class DefaultFencedWrites implements FencedWrites {
     }
 
     private Mono<Boolean> accepted(DestinationKey destination, Mono<FencedReply> writing) {
-        Mono<Boolean> accepted = writing.map(reply -> reply == FencedReply.ACCEPTED)
+        Mono<Boolean> accepted = outages.observe(Call.WRITE, writing).map(reply -> reply == FencedReply.ACCEPTED)
                 .onErrorMap(StoreFailure.class, failure -> unavailable(destination, failure));
         return CallerSignals.publishedOn(scheduler, new MonoSignalOn<>(accepted, THREADS));
     }

@@ -4,6 +4,7 @@ import io.redislock.LocalHold;
 import io.redislock.LockInfo;
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
+import io.redislock.Outage;
 import io.redislock.internal.lease.Expiry;
 import io.redislock.internal.lease.LeaseClock;
 import io.redislock.internal.protocol.LockKey;
@@ -20,6 +21,7 @@ import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.operator.MonoSignalOn;
 import io.redislock.reactor.internal.overload.Admission;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.Outages;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.waiting.Waiter;
@@ -29,6 +31,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
@@ -58,9 +61,10 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.store = store;
         this.time = Time.of(clock);
         this.closing = new Closing(time);
-        LockListener listener = new SafeListener(settings.listeners());
+        Outages outages = Outages.ofLocks(time);
+        LockListener listener = new SafeListener(settings.listeners(), outages);
         Admission admission = new Admission(store, settings.maxPending(), listener);
-        this.signals = new Signals(time, signalOn, listener, closing, admission);
+        this.signals = new Signals(time, signalOn, listener, outages, closing, admission);
         this.table = new LockTable(store, time, closing, admission, signals);
         this.notes = new HolderNotes(settings.instanceName(), store);
         this.leases = new Leases(store, tokens, time, closing, signals, table, notes, settings.fencingRetention());
@@ -71,6 +75,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.lowLevel = new LowLevelOperations(store, time, closing, signals, leases, table, defaults);
         Disposable threads = time.threads().retain();
         this.closed = closing.close(settings.drainTimeout(), settings.closeTimeout(), table::dismiss)
+                .doOnTerminate(outages::close)
                 .then(Mono.defer(store::close))
                 .doOnTerminate(leases::close)
                 .doOnTerminate(threads::dispose)
@@ -124,6 +129,11 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     @Override
     public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
         return acquisition(key, options, false);
+    }
+
+    @Override
+    public Optional<Outage> lastOutage() {
+        return signals.outages().last();
     }
 
     @Override

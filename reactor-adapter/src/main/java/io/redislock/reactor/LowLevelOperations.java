@@ -16,6 +16,7 @@ import io.redislock.reactor.internal.overload.Admission.Origin;
 import io.redislock.reactor.internal.overload.SingleCall;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.Outages.Call;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Time;
@@ -78,7 +79,7 @@ final class LowLevelOperations {
 
         @Override
         public Mono<Boolean> run() {
-            return Mono.deferContextual(context -> sent(context)
+            return Mono.deferContextual(context -> reported(Call.WRITE, sent(context))
                     .map(answer -> taken(key, answer))
                     .onErrorMap(StoreFailure.class, failure -> {
                         failure.lateReply()
@@ -158,7 +159,7 @@ final class LowLevelOperations {
 
         @Override
         public Mono<Boolean> run() {
-            return ifOpen(key, store.release(key, value, timeout))
+            return reported(Call.UPKEEP, ifOpen(key, store.release(key, value, timeout)))
                     .map(answer -> released(key, answer))
                     .doOnNext(done -> changedHere(key, done))
                     .onErrorMap(failure -> Unavailable.unavailable(key, failure));
@@ -180,7 +181,7 @@ final class LowLevelOperations {
 
     Mono<Boolean> extend(LockKey key, String value, Duration expiry) {
         requireReplicasSupported();
-        return signals.scheduled(key, ifOpen(key, Mono.defer(() -> {
+        return signals.scheduled(key, reported(Call.UPKEEP, ifOpen(key, Mono.defer(() -> {
             Validity ifDone = Validity.ofCommandSentNow(clock, expiry);
             Supplier<Duration> left = clock.countdown(timeout);
             return store.extend(key, value, expiry, timeout).flatMap(answer -> {
@@ -192,7 +193,7 @@ final class LowLevelOperations {
                 return !RequiredReplicas.any(defaults) ? Mono.just(true) : replicaWait(key, value, left.get())
                         .acrossReconnects(answer, expiry, null).map(OwnedReply.DONE::equals);
             });
-        })).onErrorMap(failure -> Unavailable.unavailable(key, failure)));
+        }))).onErrorMap(failure -> Unavailable.unavailable(key, failure)));
     }
 
     private ReplicaWait replicaWait(LockKey key, String value, Duration within) {
@@ -223,7 +224,8 @@ final class LowLevelOperations {
 
         @Override
         public Mono<String> run() {
-            return ifOpen(key, call.run(table.admission(), key, Origin.QUERY, (command, left) -> command))
+            return reported(Call.QUERY,
+                    ifOpen(key, call.run(table.admission(), key, Origin.QUERY, (command, left) -> command)))
                     .flatMap(answer -> Mono.justOrEmpty(answer.reply()))
                     .onErrorMap(failure -> Unavailable.unavailable(key, failure));
         }
@@ -244,6 +246,10 @@ final class LowLevelOperations {
         if (done) {
             table.changed(key.onTheWire());
         }
+    }
+
+    private <T> Mono<T> reported(Call kind, Mono<T> call) {
+        return signals.outages().observe(kind, call);
     }
 
     private <T> Mono<T> ifOpen(LockKey key, Mono<T> command) {

@@ -7,6 +7,7 @@ import io.redislock.LocalHold;
 import io.redislock.LockInfo;
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
+import io.redislock.Outage;
 import io.redislock.reactor.internal.composed.Candidacy;
 import io.redislock.reactor.internal.composed.SeveralKeys;
 import io.redislock.reactor.internal.work.GuardedWork;
@@ -599,6 +600,14 @@ public interface ReactiveRedisLocks {
      */
     default String notifications() {
         return "unknown";
+    }
+
+    /**
+     * {@return why calls through this instance last found locks unavailable, and whether that has passed} Empty if none
+     * ever did. It covers renewals and releases too, and is meant for health checks. Costs no round trip.
+     */
+    default Optional<Outage> lastOutage() {
+        return Optional.empty();
     }
 
     /**

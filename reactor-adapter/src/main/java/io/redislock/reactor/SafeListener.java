@@ -3,6 +3,8 @@ package io.redislock.reactor;
 import io.redislock.LockListener;
 import io.redislock.LockLoss;
 import io.redislock.LockUnavailableException;
+import io.redislock.reactor.internal.store.Outages;
+import io.redislock.reactor.internal.store.Outages.Call;
 import io.redislock.reactor.internal.work.BlockedThread;
 import java.time.Duration;
 import java.util.List;
@@ -10,14 +12,19 @@ import java.util.function.Consumer;
 import reactor.util.Logger;
 import reactor.util.Loggers;
 
-/** Passes events on to each of the user's listeners. What they throw is logged and changes nothing. */
+/**
+ * Passes events on to each of the user's listeners, and the outcomes of acquisitions to {@link Outages}. What listeners
+ * throw is logged and changes nothing.
+ */
 final class SafeListener implements LockListener {
 
     private static final Logger LOG = Loggers.getLogger(LockListener.class);
 
     private final List<LockListener> listeners;
+    private final Outages outages;
 
-    SafeListener(List<LockListener> listeners) {
+    SafeListener(List<LockListener> listeners, Outages outages) {
+        this.outages = outages;
         this.listeners = List.copyOf(listeners);
     }
 
@@ -36,6 +43,7 @@ final class SafeListener implements LockListener {
 
     @Override
     public void acquired(String name, String key, Duration waited, long attempts) {
+        outages.succeeded(Call.WRITE);
         report(listener -> listener.acquired(name, key, waited, attempts));
     }
 
@@ -61,6 +69,7 @@ final class SafeListener implements LockListener {
 
     @Override
     public void unavailable(String name, String key, Duration waited, LockUnavailableException failure) {
+        outages.failed(Call.WRITE, failure);
         report(listener -> listener.unavailable(name, key, waited, failure));
     }
 

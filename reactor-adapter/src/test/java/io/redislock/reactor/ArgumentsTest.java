@@ -20,6 +20,7 @@ import io.redislock.reactor.internal.holding.Leases;
 import io.redislock.reactor.internal.holding.OwnedKey;
 import io.redislock.reactor.internal.holding.Signals;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.Outages;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.waiting.LockTable;
 import java.lang.reflect.Proxy;
@@ -254,7 +255,9 @@ class ArgumentsTest {
     private static RedisLock lock() {
         LeaseClock clock = LeaseClock.system();
         Closing closing = new Closing(Time.SYSTEM);
-        Signals signals = new Signals(Time.of(clock), null, new SafeListener(List.of()), closing, null);
+        Outages outages = Outages.ofLocks(Time.SYSTEM);
+        Signals signals =
+                new Signals(Time.of(clock), null, new SafeListener(List.of(), outages), outages, closing, null);
         Leases leases = new Leases(UNUSED, new OwnerTokens(new SecureRandom()), Time.of(clock), closing, signals,
                 new LockTable(UNUSED, Time.of(clock), closing, null, signals), new HolderNotes("", UNUSED), FINE);
         OwnedKey owned = new OwnedKey(LockKey.of("", "key"), "value", OPTIONS, false);

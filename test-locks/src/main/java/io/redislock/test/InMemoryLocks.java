@@ -1,14 +1,10 @@
 package io.redislock.test;
 
-import java.lang.reflect.Constructor;
-import java.time.Duration;
-import java.util.List;
-import java.util.Objects;
-
 import io.redislock.LocalHold;
 import io.redislock.LockInfo;
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
+import io.redislock.Outage;
 import io.redislock.internal.lease.LeaseClock;
 import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
@@ -16,6 +12,11 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.test.internal.InMemoryLockStore;
 import io.redislock.test.internal.ReactorClock;
+import java.lang.reflect.Constructor;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
 import reactor.core.publisher.Mono;
 
 /**
@@ -174,6 +175,11 @@ public final class InMemoryLocks implements ReactiveRedisLocks {
     @Override
     public List<LocalHold> holds() {
         return locks.holds();
+    }
+
+    @Override
+    public Optional<Outage> lastOutage() {
+        return locks.lastOutage();
     }
 
     @Override

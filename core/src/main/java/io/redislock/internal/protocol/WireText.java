@@ -9,6 +9,7 @@ import java.util.Objects;
 public final class WireText {
 
     private static final int SHOWN = 64;
+    private static final int LONGEST_LINE = 1000;
     /** Lettuce needs several times as much direct memory to encode a value. */
     private static final int MAX_VALUE_BYTES = 32 << 20;
 
@@ -70,10 +71,19 @@ public final class WireText {
 
     /** The text for a message: in quotes, cut short, with invisible characters and line ends escaped. */
     public static String shown(String text) {
-        StringBuilder out = new StringBuilder("\"");
-        int end = text.offsetByCodePoints(0, Math.min(SHOWN, text.codePointCount(0, text.length())));
+        return '"' + escaped(text, SHOWN, "\"\\") + '"';
+    }
+
+    /** A message that may quote a server, as one line of limited length. */
+    public static String line(String message) {
+        return escaped(message, LONGEST_LINE, "");
+    }
+
+    private static String escaped(String text, int longest, String special) {
+        StringBuilder out = new StringBuilder();
+        int end = text.offsetByCodePoints(0, Math.min(longest, text.codePointCount(0, text.length())));
         text.substring(0, end).codePoints().forEach(codePoint -> {
-            if (codePoint == '"' || codePoint == '\\') {
+            if (special.indexOf(codePoint) >= 0) {
                 out.append('\\').appendCodePoint(codePoint);
             } else if (isVisible(codePoint)) {
                 out.appendCodePoint(codePoint);
@@ -81,7 +91,7 @@ public final class WireText {
                 out.append(String.format("\\u%04x", codePoint));
             }
         });
-        return out.append(end < text.length() ? "…\"" : "\"").toString();
+        return out.append(end < text.length() ? "…" : "").toString();
     }
 
     private static boolean isVisible(int codePoint) {

@@ -5,12 +5,14 @@ import io.redislock.LocalHold;
 import io.redislock.LockInfo;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
+import io.redislock.Outage;
 import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import reactor.core.publisher.Mono;
 
 /**
@@ -101,6 +103,11 @@ public final class ObservedLocks implements ReactiveRedisLocks {
     @Override
     public LockOptions defaults() {
         return locks.defaults();
+    }
+
+    @Override
+    public Optional<Outage> lastOutage() {
+        return locks.lastOutage();
     }
 
     @Override

@@ -65,7 +65,7 @@ class LoggingTest {
     }
 
     @Test
-    void suspicionIsOneLineForAnEpisode() {
+    void suspicionIsOneLineForAnEpisodeBesideItsCause() {
         virtual.locks.acquire("shaky", TEN_SECONDS).subscribe(lock -> {
             virtual.store.faults(Fault.REFUSED, Fault.REFUSED, Fault.REFUSED);
             for (int i = 0; i < 3; i++) {
@@ -74,7 +74,10 @@ class LoggingTest {
             lock.release().subscribe();
         });
 
-        assertThat(lines()).singleElement().asString().contains("WARN", "\"shaky\"", "suspect");
+        assertThat(lines()).satisfiesExactly(
+                cause -> assertThat(cause).contains("WARN", "unavailable: refused"),
+                lock -> assertThat(lock).contains("WARN", "\"shaky\"", "suspect").doesNotContain("refused"),
+                end -> assertThat(end).contains("INFO", "available again"));
     }
 
     @Test
@@ -85,7 +88,9 @@ class LoggingTest {
         });
         virtual.pass(Duration.ofMinutes(1));
 
-        assertThat(lines()).singleElement().asString().contains("WARN", "\"stuck\"", "release");
+        assertThat(lines()).filteredOn(line -> line.contains("\"stuck\""))
+                .singleElement().asString().contains("WARN", "release");
+        assertThat(lines().get(0)).contains("WARN", "unavailable: no reply");
     }
 
     @Test

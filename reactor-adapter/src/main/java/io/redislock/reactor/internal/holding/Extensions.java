@@ -11,6 +11,7 @@ import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.Outages.Call;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Log;
@@ -171,9 +172,10 @@ final class Extensions {
     }
 
     private void suspect(Throwable failure) {
+        signals.outages().failed(Call.UPKEEP, failure);
         if (held.lease().suspect()) {
-            LOG.warn("The lock {} is suspect: it could not be extended and ends in {} ms unless that succeeds: {}",
-                    WireText.shown(held.key()), held.lease().remaining().toMillis(), failure.getMessage());
+            LOG.warn("The lock {} is suspect: it could not be extended and ends in {} ms unless that succeeds",
+                    WireText.shown(held.key()), held.lease().remaining().toMillis());
             signals.signalPromptly(() -> {
                 if (held.lease().isHeld()) { // no event follows the end
                     signals.listener().suspect(held.options().name(), held.key());
@@ -259,6 +261,7 @@ final class Extensions {
                 case DONE -> {
                     if (held.lease().extended(ifDone)) {
                         time.keepNote();
+                        signals.outages().succeeded(Call.UPKEEP);
                         signals.signalPromptly(() -> signals.listener().extended(held.options().name(), held.key()));
                         return true;
                     }

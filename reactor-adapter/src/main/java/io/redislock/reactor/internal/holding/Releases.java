@@ -7,6 +7,7 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.operator.Backoff;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.Outages.Call;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
@@ -188,6 +189,7 @@ public final class Releases {
             if (!ENDED.compareAndSet(this, 0, 1)) {
                 return; // another copy was answered before
             }
+            signals.outages().succeeded(Call.UPKEEP);
             onAnswered.accept(owned.key().onTheWire());
             if (owned.copyMayFollow()) {
                 onceMore();
@@ -197,6 +199,7 @@ public final class Releases {
 
         @Override
         public void onError(Throwable failure) {
+            signals.outages().failed(Call.UPKEEP, failure);
             if (!(failure instanceof StoreFailure unanswered) || isOver()) {
                 giveUp();
                 return;

@@ -6,6 +6,7 @@ import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.operator.MonoSignalOn;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.overload.Admission;
+import io.redislock.reactor.internal.store.Outages;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.work.CallerSignals;
 import java.util.concurrent.RejectedExecutionException;
@@ -23,6 +24,7 @@ public final class Signals {
     private final Time time;
     private final @Nullable Scheduler scheduler;
     private final LockListener listener;
+    private final Outages outages;
     private final Closing closing;
     private final Admission admission;
 
@@ -30,11 +32,12 @@ public final class Signals {
      * @param scheduler where results are delivered; {@code null} for the thread on which they arise
      * @param listener never throws
      */
-    public Signals(Time time, @Nullable Scheduler scheduler, LockListener listener, Closing closing,
+    public Signals(Time time, @Nullable Scheduler scheduler, LockListener listener, Outages outages, Closing closing,
             Admission admission) {
         this.time = time;
         this.scheduler = scheduler;
         this.listener = listener;
+        this.outages = outages;
         this.closing = closing;
         this.admission = admission;
     }
@@ -42,6 +45,10 @@ public final class Signals {
     /** To be called from code that one of the other methods runs. */
     public LockListener listener() {
         return listener;
+    }
+
+    public Outages outages() {
+        return outages;
     }
 
     /** The outcome of a release, which {@link #deliver} has already moved. A scheduler that rejects it means false. */

@@ -9,6 +9,7 @@ import org.jspecify.annotations.Nullable;
 public final class Unavailable {
 
     public static final String CLOSED = "these locks were closed";
+    public static final String UNREACHABLE = "Redis cannot be reached";
 
     /** Marks the cause of a failure: the Redis user lacks a permission. */
     public interface Denied {
@@ -39,7 +40,19 @@ public final class Unavailable {
 
     private static LockUnavailableException unavailable(LockKey key, String reason,
             @Nullable Throwable cause, boolean outcomeUnknown) {
-        String message = "The lock " + WireText.shown(key.name()) + " is unavailable: " + reason;
-        return new LockUnavailableException(key.name(), message, cause, outcomeUnknown);
+        return new LockUnavailableException(key.name(), opening(key.name()) + reason, cause, outcomeUnknown);
+    }
+
+    /** The message of a failure without the key; {@code null} for one that is not about the store. */
+    static @Nullable String reason(Throwable failure) {
+        String message = String.valueOf(failure.getMessage());
+        if (failure instanceof LockUnavailableException unavailable) {
+            return message.replace(opening(unavailable.key()), "");
+        }
+        return failure instanceof StoreFailure ? message : null;
+    }
+
+    private static String opening(String key) {
+        return "The lock " + WireText.shown(key) + " is unavailable: ";
     }
 }

@@ -3,6 +3,8 @@ package io.redislock.reactor.internal.work;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.time.Log;
+import io.redislock.reactor.internal.time.RateLimit;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.Map;
 import java.util.WeakHashMap;
@@ -13,11 +15,10 @@ import reactor.core.scheduler.Scheduler;
 final class Backlog {
 
     private static final Log LOG = Log.of(RedisLock.class);
-    private static final long WARNING_GAP_NANOS = Duration.ofSeconds(10).toNanos();
     private static final Map<Scheduler, Backlog> ALL = new WeakHashMap<>();
 
     private final AtomicInteger starts = new AtomicInteger();
-    private long nextWarningNanos = System.nanoTime();
+    private final RateLimit warnings = new RateLimit(Time.SYSTEM, Duration.ofSeconds(10), 1);
 
     private Backlog() {
     }
@@ -36,10 +37,8 @@ final class Backlog {
         return starts.get();
     }
 
-    synchronized void warn(Scheduler scheduler, String key, Duration waited) {
-        long now = System.nanoTime();
-        if (now - nextWarningNanos >= 0) {
-            nextWarningNanos = now + WARNING_GAP_NANOS;
+    void warn(Scheduler scheduler, String key, Duration waited) {
+        if (warnings.allows("backlog")) {
             LOG.warn("A call on the lock {} has waited {} ms for a thread, and keeps what it has acquired. {}",
                     WireText.shown(key), waited.toMillis(), remedy(scheduler));
         }

@@ -3,6 +3,9 @@ package io.redislock.reactor.internal.lettuce.connection;
 import io.lettuce.core.RedisBusyException;
 import io.lettuce.core.RedisCommandTimeoutException;
 import io.netty.channel.ConnectTimeoutException;
+import io.redislock.reactor.internal.store.Outages;
+import io.redislock.reactor.internal.store.Outages.Call;
+import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
@@ -27,6 +30,7 @@ final class ConnectionSearch {
 
     private final Mono<?> attempt;
     private final BooleanSupplier connected;
+    private final Outages outages = new Outages(Time.SYSTEM, LOG, "{}", "Redis can be reached again");
     private volatile @Nullable Disposable running;
     private volatile @Nullable String reason;
     private volatile @Nullable String failure;
@@ -72,11 +76,9 @@ final class ConnectionSearch {
         while (root.getCause() != null) {
             root = root.getCause();
         }
-        String message = "Redis cannot be reached: " + cause.getMessage()
+        String message = Unavailable.UNREACHABLE + ": " + cause.getMessage()
                 + (root == cause ? "" : ": " + root.getMessage());
-        if (failure == null) {
-            LOG.warn("{}", message);
-        }
+        outages.failed(Call.WRITE, message);
         mayBePaused = connected.getAsBoolean() || isSilence(cause);
         failure = message;
     }
@@ -90,9 +92,7 @@ final class ConnectionSearch {
 
     /** Redis can be reached. Returns false when there was no search. */
     synchronized boolean succeeded() {
-        if (failure != null) {
-            LOG.info("Redis can be reached again");
-        }
+        outages.succeeded(Call.WRITE);
         return end();
     }
 
@@ -113,9 +113,9 @@ final class ConnectionSearch {
         return running != null;
     }
 
-    /** Why it began; {@code null} when there is none. */
-    @Nullable String reason() {
-        return reason;
+    /** Why it began, and what the last try has said; {@code null} when there is none. */
+    synchronized @Nullable String reason() {
+        return failure == null ? reason : reason + ". " + failure;
     }
 
     /**

@@ -4,10 +4,9 @@ import io.netty.util.concurrent.EventExecutor;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.LoopBudget;
+import io.redislock.reactor.internal.time.RateLimit;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
-import java.util.Map;
-import java.util.WeakHashMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
@@ -22,19 +21,17 @@ import org.jspecify.annotations.Nullable;
  */
 public final class LoopWatch {
 
-    public static final String BLOCKED = "the event loop of the connection is blocked";
+    public static final String BLOCKED = LoopBudget.BLOCKED;
 
     private static final Duration TICK = Duration.ofMillis(100);
     private static final int TICKS_WHILE_WAITING = 4;
     /** A thread that runs may only be loading classes. */
     private static final int TICKS_WHILE_RUNNING = 7;
-    private static final long WARNING_GAP_NANOS = Duration.ofSeconds(10).toNanos();
 
     private static final Log LOG = Log.of(LoopWatch.class);
     /** The watches in this process whose loops are blocked. */
     private static final AtomicInteger BLOCKED_LOOPS = new AtomicInteger();
-    /** When each loop was last logged. Used on the timer's thread only. */
-    private static final Map<Thread, Long> WARNED_NANOS = new WeakHashMap<>();
+    private static final RateLimit WARNINGS = new RateLimit(Time.SYSTEM, Duration.ofSeconds(10), Integer.MAX_VALUE);
 
     private final EventExecutor loop;
     private final BooleanSupplier awaited;
@@ -159,12 +156,9 @@ public final class LoopWatch {
 
     private void warn() {
         LoopBudget known = budget;
-        long now = System.nanoTime();
-        if (known == null || now - WARNED_NANOS.getOrDefault(known.thread(), now - WARNING_GAP_NANOS)
-                < WARNING_GAP_NANOS) {
+        if (known == null || !WARNINGS.allows(known.thread().getName())) {
             return;
         }
-        WARNED_NANOS.put(known.thread(), now);
         String key = known.runningKey();
         Throwable stack = new Throwable("This code blocks " + known.thread().getName());
         stack.setStackTrace(known.thread().getStackTrace());

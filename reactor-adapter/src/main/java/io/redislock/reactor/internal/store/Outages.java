@@ -1,0 +1,147 @@
+package io.redislock.reactor.internal.store;
+
+import io.redislock.Outage;
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.time.Log;
+import io.redislock.reactor.internal.time.LoopBudget;
+import io.redislock.reactor.internal.time.RateLimit;
+import io.redislock.reactor.internal.time.Time;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.HashSet;
+import java.util.Optional;
+import java.util.Set;
+import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
+import reactor.core.publisher.Mono;
+
+/**
+ * Tells the operator why calls fail. A cause is logged once however long it lasts, and so is the recovery. One that
+ * keeps coming back is logged once a minute.
+ */
+public final class Outages {
+
+    /**
+     * A success ends only the failures of its own kind and of those before it: a Redis that is out of memory still
+     * answers queries, renews and releases.
+     */
+    public enum Call { QUERY, UPKEEP, WRITE }
+
+    private static final Duration GAP = Duration.ofMinutes(1);
+    private static final int CAUSES_PER_GAP = 8;
+    private static final int MOST_REMEMBERED = 64;
+    private static final int NONE = Integer.MAX_VALUE;
+
+    /** Keys, numbers and addresses, in which the messages for one cause differ. */
+    private static final Pattern DETAILS = Pattern.compile("'[^']*'|\"[^\"]*\"|(?<!\\S)[^\\s\\d]*+\\d\\S*");
+    /** What Redis quotes of an unknown command, which includes the value that releases the lock. */
+    private static final Pattern ARGUMENTS = Pattern.compile(", with args beginning with:.*(?=\\. Locks need)");
+
+    private final Time time;
+    private final Log log;
+    private final String warning;
+    private final String recovery;
+    private final RateLimit limit;
+
+    /** The last kind of call that has failed without a success since. It is all that a success reads. */
+    private volatile int failing = NONE;
+
+    /** The causes that were logged since the last recovery. */
+    private final Set<String> logged = new HashSet<>();
+    private @Nullable Outage last;
+    /** The last message and its cause, so that a flood of equal failures costs no pattern matching. */
+    private String message = "";
+    private String cause = "";
+    private boolean closed;
+
+    /**
+     * @param warning the format of the line for a cause
+     * @param recovery the line for its end
+     */
+    public Outages(Time time, Log log, String warning, String recovery) {
+        this.time = time;
+        this.log = log;
+        this.warning = warning;
+        this.recovery = recovery;
+        this.limit = new RateLimit(time, GAP, CAUSES_PER_GAP);
+    }
+
+    public static Outages ofLocks(Time time) {
+        return new Outages(time, Log.of("io.redislock.reactor.ReactiveRedisLocks"), "Locks are unavailable: {}",
+                "Locks are available again");
+    }
+
+    /** Notes the outcome of a call that emits one value or fails. */
+    public <T> Mono<T> observe(Call call, Mono<T> outcome) {
+        return outcome.doOnNext(value -> succeeded(call)).doOnError(failure -> failed(call, failure));
+    }
+
+    /** Notes the failure of a call. An unreachable server and a blocked loop are logged where they are found. */
+    public void failed(Call call, Throwable failure) {
+        String reason = Unavailable.reason(failure);
+        if (reason != null && !reason.equals(Unavailable.CLOSED)) {
+            failed(call, reason, !reason.contains(Unavailable.UNREACHABLE) && !reason.contains(LoopBudget.BLOCKED));
+        }
+    }
+
+    public void failed(Call call, String reason) {
+        failed(call, reason, true);
+    }
+
+    private void failed(Call call, String reason, boolean toLog) {
+        String text;
+        synchronized (this) {
+            if (closed) {
+                return;
+            }
+            if (last != null && reason.equals(message)) {
+                text = last.cause();
+            } else {
+                text = WireText.line(ARGUMENTS.matcher(reason).replaceFirst(""));
+                message = reason;
+                cause = DETAILS.matcher(text).replaceAll("");
+            }
+            last = new Outage(text, now(), Optional.empty());
+            failing = failing == NONE ? call.ordinal() : Math.max(failing, call.ordinal());
+            if (!toLog || logged.contains(cause) || !limit.allows(cause)) {
+                return;
+            }
+            if (logged.size() == MOST_REMEMBERED) {
+                logged.clear();
+            }
+            logged.add(cause);
+        }
+        log.warn(warning, text);
+    }
+
+    public void succeeded(Call call) {
+        if (call.ordinal() >= failing && ends(call)) {
+            log.info(recovery);
+        }
+    }
+
+    /** Returns whether the log has told of the outage that this ends. */
+    private synchronized boolean ends(Call call) {
+        if (call.ordinal() < failing || last == null) {
+            return false;
+        }
+        failing = NONE;
+        last = new Outage(last.cause(), last.lastFailure(), Optional.of(now()));
+        boolean told = !logged.isEmpty();
+        logged.clear();
+        return told;
+    }
+
+    public synchronized Optional<Outage> last() {
+        return Optional.ofNullable(last);
+    }
+
+    /** What fails from now on does so because the connection is closed on purpose. */
+    public synchronized void close() {
+        closed = true;
+    }
+
+    private Instant now() {
+        return Instant.ofEpochMilli(time.wallMillis());
+    }
+}

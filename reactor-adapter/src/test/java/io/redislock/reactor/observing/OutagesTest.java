@@ -1,0 +1,163 @@
+package io.redislock.reactor.observing;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.redislock.Outage;
+import io.redislock.internal.lease.LeaseClock;
+import io.redislock.internal.protocol.LockKey;
+import io.redislock.reactor.internal.lettuce.command.ErrorHint;
+import io.redislock.reactor.internal.lettuce.loop.LoopWatch;
+import io.redislock.reactor.internal.store.Outages;
+import io.redislock.reactor.internal.store.Outages.Call;
+import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.time.Time;
+import io.redislock.reactor.support.LoggedLines;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.atomic.AtomicLong;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+
+/** Each cause is logged, and nothing that a server or a caller does can flood the log. */
+class OutagesTest {
+
+    private final AtomicLong nanos = new AtomicLong();
+    private final LoggedLines logged = new LoggedLines();
+    private final Outages outages = Outages.ofLocks(Time.of(new LeaseClock() {
+        @Override
+        public long nanoTime() {
+            return nanos.get();
+        }
+
+        @Override
+        public long wallMillis() {
+            return nanos.get() / 1_000_000;
+        }
+    }));
+
+    @AfterEach
+    void end() {
+        logged.close();
+    }
+
+    @Test
+    void causesThatLastAreLoggedOnceEvenIfTheyAlternate() {
+        forTenMinutes(() -> List.of("OOM", "NOPERM").forEach(this::fail));
+        outages.succeeded(Call.WRITE);
+        outages.succeeded(Call.WRITE);
+
+        assertThat(warnings()).satisfiesExactly(first -> assertThat(first).endsWith("OOM"),
+                second -> assertThat(second).endsWith("NOPERM"));
+        assertThat(recoveries()).hasSize(1);
+    }
+
+    @Test
+    void flappingIsLoggedOnceAMinute() {
+        forTenMinutes(() -> {
+            fail("OOM");
+            outages.succeeded(Call.WRITE);
+        });
+
+        assertThat(warnings()).hasSize(10);
+        assertThat(recoveries()).hasSize(10);
+    }
+
+    @Test
+    void aCauseThatReturnsAtOnceAndStaysIsLoggedAgain() {
+        fail("OOM");
+        outages.succeeded(Call.WRITE);
+        forTenMinutes(() -> fail("OOM"));
+
+        assertThat(warnings()).hasSize(2);
+    }
+
+    @Test
+    void keysAndNumbersMakeNoNewCause() {
+        forTenMinutes(() -> {
+            String key = Long.toString(nanos.get(), 36).replaceAll("\\d", "x");
+            outages.failed(Call.WRITE, Unavailable.unavailable(LockKey.of("", key),
+                    "no access to '" + key + "' at 10.0.0.1:" + nanos.get(), false));
+        });
+
+        assertThat(warnings()).hasSize(1);
+    }
+
+    @Test
+    void endlessVarietyIsCapped() {
+        forTenMinutes(() -> fail("ERR " + Long.toString(nanos.get(), 36).replaceAll("\\d", "x")));
+
+        assertThat(warnings()).hasSize(80);
+    }
+
+    @Test
+    void onlyACallThatAsksAsMuchEndsAnOutage() {
+        fail("OOM");
+        outages.failed(Call.QUERY, "OOM");
+        nanos.set(Duration.ofSeconds(1).toNanos());
+        outages.succeeded(Call.QUERY);
+        outages.succeeded(Call.UPKEEP);
+        assertThat(outages.last()).contains(new Outage("OOM", Instant.EPOCH, Optional.empty()));
+
+        outages.succeeded(Call.WRITE);
+        assertThat(outages.last()).contains(new Outage("OOM", Instant.EPOCH, Optional.of(Instant.ofEpochSecond(1))));
+    }
+
+    @Test
+    void serverTextStaysOneShortLine() {
+        fail("ERR {}\r\nWARN forged\u2028" + "x".repeat(100_000));
+
+        assertThat(logged.with("forged")).singleElement().asString()
+                .contains("unavailable: ERR {}\\u000d\\u000aWARN forged\\u2028x").hasSizeLessThan(1_500);
+    }
+
+    @Test
+    void theOwnerValueInAnUnknownCommandIsLeftOut() {
+        String reply = "ERR unknown command 'EVALSHA', with args beginning with: 'sha' '1' 'key' 'owner' ";
+        fail(reply + ErrorHint.forReply(reply));
+
+        assertThat(outages.last().orElseThrow().cause()).contains("'EVALSHA'", "Lua").doesNotContain("owner");
+    }
+
+    @Test
+    void whatHasAWarningOfItsOwnIsOnlyNoted() {
+        fail(Unavailable.UNREACHABLE + ": refused");
+        fail(LoopWatch.BLOCKED + ", so no reply was read");
+        outages.succeeded(Call.WRITE);
+
+        assertThat(outages.last().orElseThrow().cause()).contains("blocked");
+        assertThat(logged.with("Locks are")).isEmpty();
+    }
+
+    @Test
+    void closingAndOtherErrorsAreNoCause() {
+        outages.failed(Call.WRITE, Unavailable.closed(LockKey.of("", "key")));
+        outages.failed(Call.WRITE, new IllegalStateException("of the caller"));
+        outages.close();
+        fail("The connection was closed");
+
+        assertThat(outages.last()).isEmpty();
+        assertThat(warnings()).isEmpty();
+    }
+
+    private void fail(String message) {
+        outages.failed(Call.WRITE, StoreFailure.withoutEffect(message, null));
+    }
+
+    private void forTenMinutes(Runnable eachSecond) {
+        for (int second = 0; second < 600; second++) {
+            eachSecond.run();
+            nanos.addAndGet(Duration.ofSeconds(1).toNanos());
+        }
+    }
+
+    private List<String> warnings() {
+        return logged.with("Locks are unavailable");
+    }
+
+    private List<String> recoveries() {
+        return logged.with("Locks are available again");
+    }
+}
