@@ -1,5 +1,6 @@
 package io.redislock.reactor;
 
+import io.lettuce.core.AbstractRedisClient;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisConnectionException;
 import io.lettuce.core.RedisURI;
@@ -14,6 +15,8 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.LockScript;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.inspection.InstanceName;
+import io.redislock.reactor.internal.lettuce.ClientSource;
+import io.redislock.reactor.internal.lettuce.FollowingClient;
 import io.redislock.reactor.internal.lettuce.LettuceLockStore;
 import io.redislock.reactor.internal.lettuce.TokenRedraw;
 import io.redislock.reactor.internal.lettuce.cluster.OwnClusterConnections;
@@ -40,13 +43,13 @@ import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 
 /** Collects the settings and connects. */
-final class LocksBuilder implements ReactiveRedisLocks.Builder {
+final class LocksBuilder implements ReactiveRedisLocks.Builder, ClientSource.Follower {
 
     /** How long a majority of servers may take to connect, unless the command timeout is longer. */
     private static final Duration CONNECTING = Duration.ofSeconds(15);
     private static final Duration CONNECTING_CHECK = Duration.ofSeconds(1);
 
-    private final Function<LocksBuilder, OwnConnections> access;
+    private Function<LocksBuilder, OwnConnections> access;
     /** Independent ones, or none. */
     private final List<RedisClient> servers;
     private List<RedisURI> uris = List.of();
@@ -89,6 +92,15 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder {
     private LocksBuilder(Function<LocksBuilder, OwnConnections> access, List<RedisClient> servers) {
         this.access = access;
         this.servers = servers;
+    }
+
+    @Override
+    public void follow(ClientSource source) {
+        AbstractRedisClient first = Objects.requireNonNull(source.client(), "the source has a client");
+        access = settings -> new FollowingClient(first, source, client -> client instanceof RedisClusterClient cluster
+                ? new OwnClusterConnections(cluster, settings.keyPrefix)
+                : new OwnConnection((RedisClient) client, source.uris(),
+                        settings.keyPrefix + OwnConnection.UNUSED_KEY));
     }
 
     private void requireNoUri(String why) {

@@ -109,6 +109,10 @@ final class ConnectionSearch {
         return true;
     }
 
+    void forgetFailure() {
+        failure = null;
+    }
+
     boolean isOn() {
         return running != null;
     }

@@ -51,7 +51,7 @@ public abstract class OwnConnections {
     }
 
     /** Where signals go when the options of the user's client move them off the event loop; else {@code null}. */
-    public final @Nullable Scheduler signalScheduler() {
+    public @Nullable Scheduler signalScheduler() {
         return client.getOptions().isPublishOnScheduler()
                 ? Schedulers.fromExecutorService(client.getResources().eventExecutorGroup()) : null;
     }
@@ -80,7 +80,7 @@ public abstract class OwnConnections {
     }
 
     /** A connection, or what is made of it, that is closed when it comes after a cancel. */
-    static <T> Mono<T> closed(Consumer<? super T> closing, @Nullable Scheduler scheduler,
+    protected static <T> Mono<T> closed(Consumer<? super T> closing, @Nullable Scheduler scheduler,
             Supplier<Mono<T>> opening) {
         return new MonoDiscardOnCancel<>(() -> new MonoDiscardOnCancel.Source<>() {
 

@@ -408,6 +408,17 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         sendParked();
     }
 
+    /** As {@link #disconnect}, when this has stood in for a server that can now be reached. */
+    public void relieved() {
+        found();
+        disconnect();
+    }
+
+    /** What has failed so far says nothing about the next try, so calls wait for that instead of failing at once. */
+    public void forgetFailure() {
+        search.forgetFailure();
+    }
+
     /** Why a command fails while there is no connection. All but an {@link IOException} is final. */
     Throwable notConnected() {
         return closed ? new RedisException("The connection was closed") : new IOException(NO_CONNECTION);
@@ -445,8 +456,10 @@ public final class PrimaryConnection extends Connections implements RedisConnect
             }
             session.end();
             Tracking told = tracking;
+            // The shutdown of the client may have come first, and Lettuce warns of a second close.
+            boolean gone = last instanceof RedisChannelHandler<?, ?> handler && handler.isClosed();
             return Mono.when(told == null ? Mono.empty() : told.fallback().close(),
-                    last == null ? Mono.empty() : Mono.fromFuture(last.closeAsync(), true));
+                    last == null || gone ? Mono.empty() : Mono.fromFuture(last.closeAsync(), true));
         }).doOnTerminate(() -> {
             sendParked(); // they fail
             timeouts.close();

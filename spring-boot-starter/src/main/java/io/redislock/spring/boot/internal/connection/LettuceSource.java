@@ -1,16 +1,16 @@
 package io.redislock.spring.boot.internal.connection;
 
-import java.lang.reflect.Method;
-import java.util.Collection;
-import java.util.List;
-import java.util.Objects;
-import java.util.stream.Collectors;
-
 import io.lettuce.core.AbstractRedisClient;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.internal.lettuce.ClientSource;
+import java.lang.reflect.Method;
+import java.util.Collection;
+import java.util.List;
+import java.util.Objects;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aot.hint.ExecutableMode;
 import org.springframework.aot.hint.RuntimeHints;
@@ -28,7 +28,7 @@ import org.springframework.util.ReflectionUtils;
  * The Redis that the application is connected to: the client of Spring's connection factory. That client has the
  * addresses, credentials, database and TLS, so nothing is configured twice.
  */
-public final class LettuceSource {
+public final class LettuceSource implements ClientSource {
 
     /** A field of the connection factory. */
     private static final String CONFIGURATION = "configuration";
@@ -40,20 +40,32 @@ public final class LettuceSource {
     }
 
     /**
-     * Builds locks on the current client: a connection factory that was stopped and started again has another one.
-     * Starts the factory if necessary, which opens no connection.
+     * Builds locks that follow the factory, which has another client after it was stopped and started. Starts the
+     * factory if necessary, which opens no connection.
      */
     public ReactiveRedisLocks.Builder builder() {
         if (!factory.isRunning()) {
             factory.start();
         }
         AbstractRedisClient client = factory.getRequiredNativeClient();
-        if (client instanceof RedisClusterClient cluster) {
-            return ReactiveRedisLocks.builder(cluster);
+        ReactiveRedisLocks.Builder builder = client instanceof RedisClusterClient cluster
+                ? ReactiveRedisLocks.builder(cluster) : ReactiveRedisLocks.builder((RedisClient) client);
+        ((Follower) builder).follow(this);
+        return builder;
+    }
+
+    @Override
+    public @Nullable AbstractRedisClient client() {
+        try {
+            return factory.isRunning() ? factory.getNativeClient() : null;
+        } catch (IllegalStateException stoppedMeanwhile) {
+            return null;
         }
-        ReactiveRedisLocks.Builder builder = ReactiveRedisLocks.builder((RedisClient) client);
-        List<RedisNode> nodes = masterAndReplicas();
-        return nodes.isEmpty() ? builder : builder.uris(nodes.stream().map(this::uri).toArray(RedisURI[]::new));
+    }
+
+    @Override
+    public List<RedisURI> uris() {
+        return masterAndReplicas().stream().map(this::uri).toList();
     }
 
     /** The lifecycle phase of the connection factory. */

@@ -29,8 +29,8 @@ import reactor.core.publisher.Mono;
 /**
  * The bean: locks that are connected and closed together with the application's Redis connection.
  *
- * <p>It wraps the library's own object, because Spring can stop and start a connection factory while beans stay (when a
- * test context is paused, or around a checkpoint), and a factory that was started again has another client.
+ * <p>It wraps the library's own object, because Spring can stop and start a context while its beans stay (when a test
+ * context is paused, or around a checkpoint), and locks that were closed cannot be opened again.
  *
  * <p>When a context closes, it stops the factory, which shuts its client down, before it destroys any bean. So the
  * locks have a lifecycle too. They depend on the factory, and are therefore stopped before it.
