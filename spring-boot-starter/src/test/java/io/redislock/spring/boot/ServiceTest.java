@@ -6,6 +6,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import com.jayway.jsonpath.JsonPath;
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.api.sync.RedisCommands;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -13,6 +15,9 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import java.net.http.HttpResponse;
 import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.Map;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -25,6 +30,9 @@ import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
+import org.springframework.web.reactive.function.server.RouterFunction;
+import org.springframework.web.reactive.function.server.RouterFunctions;
+import org.springframework.web.reactive.function.server.ServerResponse;
 import reactor.core.publisher.Mono;
 
 /** A whole service on WebFlux with Actuator, which has this starter among its dependencies and does nothing for it. */
@@ -95,6 +103,34 @@ class ServiceTest {
         }
         await().atMost(Await.PATIENCE).until(() -> get(service, "/actuator/health/redislock").statusCode() == 200);
         await().atMost(Await.PATIENCE).until(() -> get(service, "/actuator/health/readiness").statusCode() == 200);
+    }
+
+    @Test
+    void aFullRedisIsNamedInTheLogAndTheHealthDetailsButNotToClients(CapturedOutput output) throws Exception {
+        try (RedisClient outside = RedisClient.create(redis.uri())) {
+            RedisCommands<String, String> admin = outside.connect().sync();
+            admin.configSet("maxmemory", "1");
+            try {
+                for (int order = 0; order < 3; order++) {
+                    HttpResponse<String> refused = get(service, "/charge/" + order);
+                    assertThat(refused.statusCode()).isEqualTo(503);
+                    assertThat(refused.body()).contains("urn:redislock:unavailable").doesNotContain("OOM", "memory");
+                }
+                await().atMost(Await.PATIENCE).untilAsserted(() -> assertThat(output).containsOnlyOnce("OOM "));
+                String health = get(service, "/actuator/health/redislock").body();
+                assertThat(JsonPath.<String>read(health, "$.status")).isEqualTo("UP");
+                assertThat(JsonPath.<Map<String, String>>read(health, "$.details.lastOutage"))
+                        .containsOnlyKeys("cause", "lastFailure").extractingByKey("cause").asString().contains("OOM");
+            } finally {
+                admin.configSet("maxmemory", "0");
+            }
+        }
+        Instant cured = Instant.now().truncatedTo(ChronoUnit.MILLIS);
+
+        assertThat(get(service, "/charge/4").statusCode()).isEqualTo(200);
+        await().atMost(Await.PATIENCE).untilAsserted(() -> assertThat(output).contains("Locks are available again"));
+        assertThat(Instant.parse(JsonPath.<String>read(get(service, "/actuator/health/redislock").body(),
+                "$.details.lastOutage.recovered"))).isAfterOrEqualTo(cured);
     }
 
     @Test
@@ -175,6 +211,12 @@ class ServiceTest {
     @EnableAutoConfiguration
     @Import({Payments.class, LocalWeb.class})
     static class Service {
+
+        @Bean
+        RouterFunction<ServerResponse> routes(Payments payments) {
+            return RouterFunctions.route().GET("/charge/{order}", request ->
+                    payments.charge(request.pathVariable("order")).flatMap(ServerResponse.ok()::bodyValue)).build();
+        }
 
         @Bean
         Bank bank() {

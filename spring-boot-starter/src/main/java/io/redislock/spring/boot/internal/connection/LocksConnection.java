@@ -1,19 +1,22 @@
 package io.redislock.spring.boot.internal.connection;
 
+import io.lettuce.core.RedisException;
+import io.redislock.Outage;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.internal.store.Outages;
+import io.redislock.reactor.internal.store.Outages.Call;
+import io.redislock.reactor.internal.time.Fallback;
 import io.redislock.reactor.internal.time.Time;
+import io.redislock.spring.boot.internal.LocksNotStartedException;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.CompletionException;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
-
-import io.lettuce.core.RedisException;
-import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.spring.boot.internal.LocksNotStartedException;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
-import reactor.util.retry.Retry;
 
 /**
  * Connects the locks, and has the instance that is in use at the moment.
@@ -39,6 +42,9 @@ public final class LocksConnection {
     private final Supplier<ReactiveRedisLocks.Builder> builders;
     private final UnaryOperator<ReactiveRedisLocks> observed;
     private final boolean failFast;
+
+    /** Of the time before there are locks, which then report their own. */
+    private final Outages outages = Outages.ofLocks(Time.SYSTEM);
 
     private volatile boolean running;
     private int starts;
@@ -74,6 +80,10 @@ public final class LocksConnection {
         return lastFailure;
     }
 
+    Optional<Outage> lastOutage() {
+        return Optional.ofNullable(current).flatMap(ReactiveRedisLocks::lastOutage).or(outages::last);
+    }
+
     boolean isRunning() {
         return running;
     }
@@ -94,10 +104,8 @@ public final class LocksConnection {
             if (failFast) {
                 throw notReached(unreachable);
             }
-            LOG.warn("Redis at " + address() + " cannot be reached: " + reason(unreachable)
-                    + ". Locks are unavailable until it can; trying again in the background");
             current = null;
-            lastFailure = unreachable;
+            failed(unreachable);
             retrying = connectLater(builder, starts + 1);
         } catch (IllegalArgumentException refused) {
             throw new LocksNotStartedException(
@@ -134,15 +142,15 @@ public final class LocksConnection {
     private Disposable connectLater(ReactiveRedisLocks.Builder builder, int start) {
         return builder.connect()
                 .doOnNext(locks -> connected(locks, start)) // before retryWhen, which can drop it on a cancel
-                .doOnError(this::failedAgain)
-                .retryWhen(Retry.backoff(Long.MAX_VALUE, FIRST_RETRY).maxBackoff(LONGEST_RETRY)
-                        .scheduler(Time.SYSTEM.timers()))
+                .doOnError(this::failed)
+                .retryWhen(new Fallback(Time.SYSTEM, FIRST_RETRY, LONGEST_RETRY).retry())
                 .subscribe();
     }
 
-    private void failedAgain(Throwable failure) {
+    private void failed(Throwable failure) {
         lastFailure = failure;
-        LOG.debug("Redis at " + address() + " still cannot be reached", failure);
+        outages.failed(Call.WRITE, "Redis at " + address() + " cannot be reached: " + reason(failure)
+                + ". Trying again in the background");
     }
 
     private synchronized void connected(ReactiveRedisLocks locks, int start) {
@@ -151,12 +159,13 @@ public final class LocksConnection {
             return;
         }
         use(locks);
-        lastFailure = null;
     }
 
     /** The answer to the query comes after that to what makes Redis wake callers, so the log tells whether it does. */
     private void use(ReactiveRedisLocks locks) {
         current = observed.apply(locks);
+        lastFailure = null;
+        outages.succeeded(Call.WRITE);
         locks.query(HealthQuestion.KEY).subscribe(value -> { }, failure -> { },
                 () -> LOG.info("Locks are ready on Redis at " + address() + ": " + locks));
     }

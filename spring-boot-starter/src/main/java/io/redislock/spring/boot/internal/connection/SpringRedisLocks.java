@@ -5,6 +5,7 @@ import io.redislock.LockInfo;
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
+import io.redislock.Outage;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.LocksInUse;
@@ -17,6 +18,7 @@ import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.transaction.EnclosingTransactions;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Function;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
@@ -95,6 +97,11 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     @Override
     public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
         return mono(key, options, locks -> locks.acquireOrFail(key, options));
+    }
+
+    @Override
+    public Optional<Outage> lastOutage() {
+        return connection.lastOutage();
     }
 
     @Override
