@@ -52,9 +52,9 @@ public final class FaultProxy implements AutoCloseable {
     private final Set<Relay> relays = ConcurrentHashMap.newKeySet();
     private final AtomicLong accepted = new AtomicLong();
     private final URI server;
-    private final TcpClient toServer;
     private final DisposableServer listener;
 
+    private volatile TcpClient toServer;
     private volatile boolean closed;
 
     private FaultProxy(URI server, String host, int port) {
@@ -120,6 +120,11 @@ public final class FaultProxy implements AutoCloseable {
      */
     public void cut() {
         onEach(Relay::cut);
+    }
+
+    /** New connections go to this server, as when a DNS name moves. Existing ones stay. */
+    public void leadTo(RedisServer other) {
+        toServer = toServer.host(other.host()).port(other.port());
     }
 
     /** Whether new connections are closed at once, without reaching the server. Existing ones stay. */

@@ -34,6 +34,7 @@ import reactor.util.Loggers;
  * <pre>
  *   MOVED                        that slot is at that master now; the topology is refreshed for the others
  *   ASK                          this command only, while the slot is being moved
+ *   either, to the same address  it may lead to another node by now, see {@link AddressCheck}
  *   TRYAGAIN                     the same command after a pause, until its time is up
  *   CLUSTERDOWN                  likewise, and the topology is refreshed
  *   a master does not answer     the topology is refreshed with each attempt to reconnect
@@ -54,6 +55,7 @@ public final class ClusterConnections extends Connections {
     private final ClusterNodes nodes;
     private final Function<Endpoint, Mono<StatefulRedisConnection<String, String>>> connecting;
     private final Map<String, PrimaryConnection> connections = new ConcurrentHashMap<>();
+    private final AddressCheck addresses;
     private final TopologyRefresh refresh;
     private final Throttle recheck = new Throttle(this::recheckMovedKeys);
     private final AtomicBoolean askingRefused = new AtomicBoolean();
@@ -66,7 +68,8 @@ public final class ClusterConnections extends Connections {
         this.slots = slots;
         this.nodes = nodes;
         this.connecting = connecting;
-        this.refresh = new TopologyRefresh(slots, nodes, connections, recheck::request);
+        this.addresses = new AddressCheck(nodes, connections, connecting);
+        this.refresh = new TopologyRefresh(slots, nodes, connections, addresses, recheck::request);
     }
 
     /** Connects to the masters that the client knows, which may be out of date. Never fails. */
@@ -144,7 +147,11 @@ public final class ClusterConnections extends Connections {
     public @Nullable Consumer<StoreCommand<?>> redirection(String key, StoreCommand<?> refused, String error) {
         String from = addressOf(PrimaryConnection.of(refused));
         Consumer<StoreCommand<?>> afterPause = again -> later(() -> to(key).send(again));
-        return switch (RedisError.of(error)) {
+        RedisError kind = RedisError.of(error);
+        if ((kind == RedisError.MOVED || kind == RedisError.ASK) && Redirection.address(error, from).equals(from)) {
+            addresses.doubt(from);
+        }
+        return switch (kind) {
             case MOVED -> {
                 slots.redirected(slotOf(key), from, Redirection.address(error, from));
                 recheck.request();

@@ -23,7 +23,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
-import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
@@ -43,6 +42,8 @@ final class ClusterNodes {
     private final List<RedisURI> seeds = new ArrayList<>();
     private final Predicate<RedisClusterNode> filter;
     private final Map<String, Endpoint> endpoints = new ConcurrentHashMap<>();
+    /** The addresses to which a temporary connection is under way. */
+    private final Set<String> visited = ConcurrentHashMap.newKeySet();
     private volatile List<RedisClusterNode> lastSeen = List.of();
 
     /** The client must have loaded its partitions. */
@@ -71,25 +72,35 @@ final class ClusterNodes {
      *
      * @param open the working connections by address, of which a sample is asked
      * @param suspects asked too, if they are among those
-     * @param widely whether to ask a sample of all other nodes as well, on temporary connections
+     * @param others which of the other addresses may be sampled as well, on temporary connections
      */
     Flux<NodeView> views(Map<String, StatefulRedisConnection<String, String>> open, Set<String> suspects,
-            boolean widely) {
+            Predicate<String> others) {
         Set<String> sources = new HashSet<>(suspects);
         sources.retainAll(open.keySet());
         sources.addAll(sample(open.keySet().stream()));
-        if (widely) {
-            sources.addAll(sample(Stream.concat(seeds.stream(), known().map(RedisClusterNode::getUri))
-                    .map(Redirection::address)
-                    .filter(address -> !open.containsKey(address))));
-        }
-        return Flux.fromIterable(sources).flatMap(source -> viewOf(source, open.get(source)));
+        sources.addAll(sample(Stream.concat(seeds.stream(), known().map(RedisClusterNode::getUri))
+                .map(Redirection::address)
+                .filter(address -> others.test(address) && !open.containsKey(address) && !visited.contains(address))));
+        return Flux.fromIterable(sources).flatMap(source -> {
+            StatefulRedisConnection<String, String> connection = open.get(source);
+            return connection == null ? visit(source) : viewOf(source, connection);
+        });
     }
 
-    private Mono<NodeView> viewOf(String source, @Nullable StatefulRedisConnection<String, String> open) {
-        return Mono.defer(() -> open == null
-                        ? at(source).query(redis -> redis.clusterNodes()) : Endpoint.commands(open).clusterNodes())
-                .publishOn(LibraryThreads.connecting())
+    /** Empty if the node fails. */
+    Mono<NodeView> viewOf(String source, StatefulRedisConnection<String, String> open) {
+        return parsed(source, Mono.defer(() -> Endpoint.commands(open).clusterNodes()));
+    }
+
+    /** One at a time for each address: further handshakes would only slow down the first. */
+    private Mono<NodeView> visit(String source) {
+        return parsed(source, Mono.using(() -> visited.add(source),
+                added -> at(source).query(redis -> redis.clusterNodes()), added -> visited.remove(source)));
+    }
+
+    private Mono<NodeView> parsed(String source, Mono<String> clusterNodes) {
+        return clusterNodes.publishOn(LibraryThreads.connecting())
                 .map(reply -> accept(NodeView.parse(source, reply, filter)))
                 .doOnError(failure -> LOG.debug("No topology from {}: {}", source, failure.getMessage()))
                 .onErrorComplete();

@@ -7,6 +7,7 @@ import io.redislock.reactor.internal.lettuce.command.Redirection;
 import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
+import java.util.function.BiConsumer;
 import java.util.function.Predicate;
 
 /**
@@ -29,6 +30,18 @@ record NodeView(String source, List<RedisClusterNode> nodes) {
             }
         }
         return new NodeView(source, nodes);
+    }
+
+    /** The ID of the node that has answered; empty if the view leaves it out. */
+    String ownId() {
+        return nodes.stream().filter(node -> node.is(RedisClusterNode.NodeFlag.MYSELF))
+                .map(RedisClusterNode::getNodeId).findFirst().orElse("");
+    }
+
+    /** Passes on the address and the ID of each node that has slots. */
+    void forEachMaster(BiConsumer<String, String> action) {
+        nodes.stream().filter(node -> !node.hasNoSlots())
+                .forEach(node -> action.accept(Redirection.address(node.getUri()), node.getNodeId()));
     }
 
     /** The slots that the source itself claims. */

@@ -17,16 +17,19 @@ final class TopologyRefresh {
     private final SlotMap slots;
     private final ClusterNodes nodes;
     private final Map<String, PrimaryConnection> connections;
+    private final AddressCheck addresses;
     private final Runnable onMove;
     private final Throttle throttle = new Throttle(this::run);
     private final Set<String> suspects = ConcurrentHashMap.newKeySet();
     private final AtomicBoolean wide = new AtomicBoolean();
     private volatile boolean stopped;
 
-    TopologyRefresh(SlotMap slots, ClusterNodes nodes, Map<String, PrimaryConnection> connections, Runnable onMove) {
+    TopologyRefresh(SlotMap slots, ClusterNodes nodes, Map<String, PrimaryConnection> connections,
+            AddressCheck addresses, Runnable onMove) {
         this.slots = slots;
         this.nodes = nodes;
         this.connections = connections;
+        this.addresses = addresses;
         this.onMove = onMove;
     }
 
@@ -55,9 +58,19 @@ final class TopologyRefresh {
         Set<String> asked = Set.copyOf(suspects);
         suspects.removeAll(asked);
         SlotMap.Refresh refresh = slots.beginRefresh();
-        nodes.views(serving(), asked, wide.getAndSet(false))
+        boolean widely = wide.getAndSet(false);
+        nodes.views(serving(), asked, address -> widely && !isConnecting(address))
                 .filter(view -> !stopped)
-                .subscribe(view -> refresh.apply(view, serving().keySet()).forEach(this::lostSlots));
+                .subscribe(view -> {
+                    refresh.apply(view, serving().keySet()).forEach(this::lostSlots);
+                    addresses.inspect(view, slots);
+                });
+    }
+
+    /** Such a master is silent, or about to redirect by itself. A temporary connection would only compete. */
+    private boolean isConnecting(String address) {
+        PrimaryConnection master = connections.get(address);
+        return master != null && master.isConnecting();
     }
 
     private void lostSlots(String master) {

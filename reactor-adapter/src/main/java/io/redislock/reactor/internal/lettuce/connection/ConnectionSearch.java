@@ -17,7 +17,13 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 
-/** Tries to connect, at random intervals, until it is ended. */
+/**
+ * Tries to connect, at random intervals, until it is ended.
+ *
+ * <p>Tries overlap, with each other and with Lettuce's own reconnect, so that a silent server holds up nothing. But in
+ * a process that is short of processor time, each further handshake slows those under way. So the intervals are counted
+ * in ticks of the timer, which stretch while the process is not running.
+ */
 final class ConnectionSearch {
 
     private static final Duration SHORTEST_PAUSE = Duration.ofMillis(250);
@@ -25,12 +31,15 @@ final class ConnectionSearch {
     private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
     /** A try at a silent server takes longer than a pause, and one of them far longer, see {@link ConnectTimeout}. */
     private static final int TRIES_AT_ONCE = 5;
+    /** Well below the 100 ms in which Linux hands out a container's CPU quota. */
+    private static final Duration TICK = Duration.ofMillis(20);
 
     private static final Log LOG = Log.of(ConnectionSearch.class).detached();
 
     private final Mono<?> attempt;
     private final BooleanSupplier connected;
     private final Outages outages = new Outages(Time.SYSTEM, LOG, "{}", "Redis can be reached again");
+    private final Time time;
     private volatile @Nullable Disposable running;
     private volatile @Nullable String reason;
     private volatile @Nullable String failure;
@@ -42,7 +51,8 @@ final class ConnectionSearch {
      * @param attempt connects once; ends this when that has succeeded
      * @param connected whether the present connection may still answer
      */
-    ConnectionSearch(Mono<?> attempt, BooleanSupplier connected) {
+    ConnectionSearch(Mono<?> attempt, BooleanSupplier connected, Time time) {
+        this.time = time;
         this.connected = connected;
         this.attempt = attempt;
     }
@@ -53,14 +63,17 @@ final class ConnectionSearch {
             return;
         }
         reason = why;
-        beganNanos = System.nanoTime();
-        running = Mono.defer(() -> Time.SYSTEM.delay(pause()))
-                .repeat()
-                .startWith(0L)
-                .delaySubscription(firstPause, Time.SYSTEM.timers())
+        beganNanos = time.nanoTime();
+        running = inTicks(firstPause)
+                .concatWith(Mono.defer(() -> inTicks(pause())).repeat())
                 .onBackpressureDrop()
                 .flatMap(tick -> attempt.doOnError(this::failed).onErrorComplete().then(), TRIES_AT_ONCE)
                 .subscribe();
+    }
+
+    private Mono<Long> inTicks(Duration pause) {
+        long ticks = pause.dividedBy(TICK);
+        return ticks == 0 ? time.delay(pause) : time.delay(TICK).repeat(ticks - 1).last();
     }
 
     private static Duration pause() {
@@ -128,6 +141,6 @@ final class ConnectionSearch {
      */
     @Nullable String failure(Duration timeout) {
         String last = failure;
-        return last != null && mayBePaused && System.nanoTime() - beganNanos < timeout.toNanos() ? null : last;
+        return last != null && mayBePaused && time.nanoTime() - beganNanos < timeout.toNanos() ? null : last;
     }
 }

@@ -141,7 +141,7 @@ public final class Endpoint {
     }
 
     /** The shutdown of the client may have come first, and Lettuce warns of a second close. */
-    private static void close(StatefulRedisConnection<String, String> connection) {
+    public static void close(StatefulRedisConnection<String, String> connection) {
         if (!(connection instanceof RedisChannelHandler<?, ?> handler && handler.isClosed())) {
             connection.closeAsync();
         }

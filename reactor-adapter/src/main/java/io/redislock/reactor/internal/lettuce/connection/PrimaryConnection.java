@@ -101,7 +101,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
             Mono<StatefulRedisConnection<String, String>> beside, ClientOptions options) {
         this.another = another;
         this.beside = beside;
-        this.search = new ConnectionSearch(Mono.defer(this::tryAnother), this::mayStillAnswer);
+        this.search = new ConnectionSearch(Mono.defer(this::tryAnother), this::mayStillAnswer, Time.SYSTEM);
         this.dropped = options.getReplayFilter() == ClientOptions.DEFAULT_REPLAY_FILTER
                 ? null : new DroppedCommands(this);
         this.outbox = new Outbox(this, null);
@@ -197,6 +197,11 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     public boolean isConnected() {
         StatefulRedisConnection<String, String> present = outbox.connection();
         return present != null && present.isOpen() && !search.isOn();
+    }
+
+    /** Whether a connection is being opened, and no try has failed yet. */
+    public boolean isConnecting() {
+        return search.isOn() && unreachable() == null;
     }
 
     /** Whether a command waits for this server while its slot is being moved here. */
@@ -365,13 +370,23 @@ public final class PrimaryConnection extends Connections implements RedisConnect
 
     /** Uses this connection if another than the present one is needed, else closes it. */
     public void replace(StatefulRedisConnection<String, String> made) {
+        replace(null, made);
+    }
+
+    /**
+     * The same, and returns whether it is used.
+     *
+     * @param unwanted is replaced even while it works
+     */
+    public boolean replace(@Nullable StatefulRedisConnection<String, String> unwanted,
+            StatefulRedisConnection<String, String> made) {
         Outbox old;
         Session previous;
         synchronized (this) {
             old = outbox;
-            if (isOver() || !search.succeeded() && old.connection() != null) {
+            if (isOver() || !search.succeeded() && old.connection() != null && old.connection() != unwanted) {
                 made.closeAsync();
-                return;
+                return false;
             }
             made.addListener(this);
             outbox = new Outbox(this, made);
@@ -380,6 +395,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         serves();
         drop(old);
         previous.end();
+        return true;
     }
 
     /** What the connection has not answered is sent again. */

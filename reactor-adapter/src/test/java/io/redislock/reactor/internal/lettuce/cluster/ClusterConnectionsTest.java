@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.lettuce.cluster;
 
 import io.lettuce.core.RedisURI;
+import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
@@ -14,11 +15,14 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import reactor.core.publisher.Mono;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -92,6 +96,32 @@ class ClusterConnectionsTest {
 
         Await.until("all are checked", () -> keys.stream().allMatch(key -> passes.stream().anyMatch(p -> p.test(key))));
         assertThat(passes).hasSizeLessThan(100);
+    }
+
+    /** Each try requests a refresh. Neither handshake ends, of the master or of the other known node. */
+    @Test
+    @Tag("slow")
+    void refreshesDuringAReconnectDoNotPileUpHandshakes() {
+        try (FaultProxy master = FaultProxy.to(CLUSTER.nodes().get(0));
+                FaultProxy seed = FaultProxy.to(CLUSTER.nodes().get(0));
+                RedisClusterClient seeded = RedisClusterClient.create(seed.uri())) {
+            seeded.getPartitions().getPartition(0).setUri(RedisURI.create(master.uri()));
+            long before = seed.accepted();
+            seed.blackhole(true);
+            master.blackhole(true);
+            AtomicInteger tries = new AtomicInteger();
+            connections = new ClusterConnections(new SlotMap(List.copyOf(seeded.getPartitions())),
+                    new ClusterNodes(seeded), endpoint -> Mono.<StatefulRedisConnection<String, String>>never()
+                            .doOnSubscribe(each -> tries.incrementAndGet()));
+
+            new StoreCall<>(connections, StoreRequest.get("key"), value -> value, Await.PATIENCE).onErrorComplete()
+                    .subscribe();
+            Await.until("four tries have begun", () -> tries.get() >= 4 && seed.accepted() > before);
+
+            assertThat(master.accepted()).isZero();
+            assertThat(seed.accepted() - before).isOne();
+            connections.close().block(Await.PATIENCE);
+        }
     }
 
     private void connect() {
