@@ -69,7 +69,7 @@ final class SafeListener implements LockListener {
 
     @Override
     public void unavailable(String name, String key, Duration waited, LockUnavailableException failure) {
-        outages.failed(Call.WRITE, failure);
+        outages.failed(failure.getCause() == null ? Call.ATTEMPT : Call.WRITE, failure); // an error reply is a cause
         report(listener -> listener.unavailable(name, key, waited, failure));
     }
 

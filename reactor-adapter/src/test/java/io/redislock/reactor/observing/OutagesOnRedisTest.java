@@ -58,6 +58,29 @@ class OutagesOnRedisTest {
         assertThat(locks.lastOutage().orElseThrow().recovered()).isPresent();
     }
 
+    /** A candidate for leader may never get another answer. */
+    @Test
+    void aBusyAnswerEndsASilence() {
+        client.connect().sync().set("taken", "another owner");
+        redis.pause();
+        isUnavailable(locks.acquire("key", PATIENT.commandTimeout(Duration.ofMillis(100))));
+        redis.resume();
+
+        assertThat(locks.acquire("taken").block(Await.PATIENCE)).isNull();
+        assertThat(locks.lastOutage().orElseThrow().recovered()).isPresent();
+    }
+
+    /** A script finds the key before it tries to write. */
+    @Test
+    void aBusyAnswerDoesNotEndARefusal() {
+        client.connect().sync().set("taken", "another owner");
+        limitMemory(List.of(redis), "1");
+        isUnavailable(locks.acquire("key"));
+
+        assertThat(locks.acquire("taken", PATIENT.fenced()).block(Await.PATIENCE)).isNull();
+        assertThat(locks.lastOutage().orElseThrow().recovered()).isEmpty();
+    }
+
     @Test
     void takes() {
         isLoggedOnceWhileFull(List.of(redis), key -> locks.take(key, "value", Duration.ofMinutes(1)),

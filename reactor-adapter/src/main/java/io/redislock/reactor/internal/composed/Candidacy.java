@@ -129,7 +129,8 @@ public final class Candidacy {
         /** Closed locks refuse at once, so without a pause a caller that always stands again would spin. */
         private Mono<RedisLock> failed(Throwable failure) {
             if (failedElections == 0 && isLoss(failure) && !isClosed(failure)) {
-                LOG.warn("The election for {} failed and is retried: {}", WireText.shown(key), failure.getMessage());
+                LOG.warn("The election for {} failed and is retried: {}", WireText.shown(key),
+                        failure instanceof LockUnavailableException ? "locks are unavailable" : failure.getMessage());
             }
             Mono<RedisLock> error = Mono.error(failure);
             return tooLate ? error.delaySubscription(pause(LockOptions.defaults().retryDelay())) : error;

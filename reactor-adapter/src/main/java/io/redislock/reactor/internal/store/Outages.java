@@ -23,9 +23,9 @@ public final class Outages {
 
     /**
      * A success ends only the failures of its own kind and of those before it: a Redis that is out of memory still
-     * answers queries, renews and releases.
+     * answers queries, renews and releases, and may say that a lock is busy, which is all that an attempt needs.
      */
-    public enum Call { QUERY, UPKEEP, WRITE }
+    public enum Call { QUERY, UPKEEP, ATTEMPT, WRITE }
 
     private static final Duration GAP = Duration.ofMinutes(1);
     private static final int CAUSES_PER_GAP = 8;

@@ -10,6 +10,7 @@ import io.redislock.reactor.internal.holding.OwnedKey;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.overload.Ticket;
 import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.Outages.Call;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
@@ -160,6 +161,9 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
 
     @Override
     public void onNext(Answer<AcquireReply> answer) {
+        if (!answer.reply().acquired() && !RequiredReplicas.any(waiter.options())) { // busy says nothing of replicas
+            waiter.table().signals().outages().succeeded(Call.ATTEMPT);
+        }
         leave();
         answered(answer);
     }
