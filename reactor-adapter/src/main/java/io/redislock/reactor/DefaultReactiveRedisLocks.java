@@ -11,6 +11,8 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.OwnerValue;
 import io.redislock.internal.protocol.Sharing;
+import io.redislock.reactor.internal.flight.Flights;
+import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.holding.HolderNotes;
 import io.redislock.reactor.internal.holding.Leases;
@@ -32,6 +34,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
@@ -54,6 +57,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     private final LowLevelOperations lowLevel;
     private final LocalHolds holds;
     private final Mono<Void> closed;
+    private final Flights flights;
 
     /** @param signalOn where signals are delivered; {@code null} for the thread on which they arise */
     DefaultReactiveRedisLocks(LockStore store, OwnerTokens tokens, LeaseClock clock, @Nullable Scheduler signalOn,
@@ -80,6 +84,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
                 .doOnTerminate(leases::close)
                 .doOnTerminate(threads::dispose)
                 .cache();
+        this.flights = new Flights(leases, time, closing, signals, admission);
         this.holds = new LocalHolds(table);
         settings.listeners().forEach(holds::attach);
         store.watch(table);
@@ -134,6 +139,12 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     @Override
     public Optional<Outage> lastOutage() {
         return signals.outages().last();
+    }
+
+    @Override
+    public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
+            Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
+        return SingleFlight.of(this, key, options, lookup, compute).sharedIn(flights, lockKey(key));
     }
 
     @Override

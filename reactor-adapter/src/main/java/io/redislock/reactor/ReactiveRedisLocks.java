@@ -10,6 +10,7 @@ import io.redislock.LockOptions;
 import io.redislock.Outage;
 import io.redislock.reactor.internal.composed.Candidacy;
 import io.redislock.reactor.internal.composed.SeveralKeys;
+import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.work.GuardedWork;
 import java.time.Duration;
 import java.util.Collection;
@@ -533,6 +534,58 @@ public interface ReactiveRedisLocks {
     default <T> Flux<T> whileLeader(String key, LockOptions options,
             Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
         return new Candidacy(this, key, options).run(work);
+    }
+
+    /**
+     * As {@link #singleFlight(String, LockOptions, Mono, Function)} with the {@link #defaults()}.
+     *
+     * @param <T> the type of the value
+     * @param key the key of the lock, which must identify the value, tenant included
+     * @param lookup emits the stored value, or is empty; subscribed to more than once
+     * @param compute computes and stores the value; may throw
+     * @return the value that was found or computed
+     */
+    default <T> Mono<T> singleFlight(String key, Mono<T> lookup,
+            Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
+        return singleFlight(key, defaults(), lookup, compute);
+    }
+
+    /**
+     * Looks a value up, and has one caller across all processes compute it if it is missing. A hit sends no lock
+     * command. On a miss, the caller joins this instance's flight for the key, or starts it. A flight takes the lock,
+     * looks up again, and computes only if the value is still missing. Nobody joins once the result is known, and
+     * nothing is kept.
+     *
+     * <p>A flight uses the functions, lease options and context of its first caller, without that caller's enclosing
+     * locks, blocked thread and, under the starter, transaction. All callers get the same object, so <b>the key must
+     * identify the value</b>, including its tenant and type. Evicting the value does not stop a running flight.
+     *
+     * <p>Emits the value, and is empty if the computation is. Fails with the error of the caller's own lookup, with
+     * that of the flight as {@link #withLock(String, LockOptions, Function)} does, or with
+     * <ul>
+     * <li>{@link io.redislock.LockNotAcquiredException} when the caller's own wait is over and one more lookup has
+     * missed. Only the caller whose function computes waits for it to the end;
+     * <li>{@link io.redislock.LockUnavailableException} when joining would exceed {@link Builder#maxPending(int)};
+     * <li>{@link IllegalStateException} on a miss inside the computation of the same key, or other work that holds it.
+     * </ul>
+     * Permits, {@link LockOptions#readLock()} and {@link LockOptions#reentrant()} are rejected.
+     *
+     * <p>Cancelling affects no other caller. A computation that has begun finishes, and a flight that has not begun
+     * one ends when its last caller leaves.
+     *
+     * <p>Decorators should delegate: the default method shares nothing, and calls {@code withLock} with
+     * {@link LockOptions#finishOnCancel()} for each caller that misses.
+     *
+     * @param <T> the type of the value
+     * @param key the key of the lock, which must identify the value, tenant included
+     * @param options how to acquire and hold the lock, and how long this caller waits
+     * @param lookup emits the stored value, or is empty; subscribed to more than once
+     * @param compute computes and stores the value; may throw
+     * @return the value that was found or computed
+     */
+    default <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
+            Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
+        return SingleFlight.of(this, key, options, lookup, compute);
     }
 
     private Mono<RedisLock> aroundWork(Collection<String> keys, LockOptions options) {

@@ -156,7 +156,8 @@ private suspend fun <T> whileHeld(
     }
 
 /** The block must not begin after the lease has ended: the dispatcher may have run it late. */
-private fun RedisLock.requireHeld() {
+@JvmSynthetic
+internal fun RedisLock.requireHeld() {
     if (!isAcquired) {
         throw LockLostException(key(), loss().orElse(null) ?: LockLoss.EXPIRED)
     }

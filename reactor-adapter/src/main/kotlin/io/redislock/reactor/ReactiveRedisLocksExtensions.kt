@@ -5,6 +5,7 @@ import io.redislock.LockNotAcquiredException
 import io.redislock.LockOptions
 import io.redislock.reactor.internal.composed.Candidacy
 import io.redislock.reactor.internal.composed.SeveralKeys
+import io.redislock.reactor.internal.flight.detachedMono
 import io.redislock.reactor.internal.work.WorkScope
 import java.time.Duration
 import kotlinx.coroutines.CoroutineScope
@@ -159,6 +160,44 @@ public fun <T> ReactiveRedisLocks.whileLeaderAsFlow(
         // A flow for each term: a producer that was cancelled within emit is out of step with its collector.
         emitAll(lockstepFlow<T> { collector -> term = term?.serve { block(it).collect(collector) } })
     }
+}
+
+/** As the other [singleFlightAndAwait] with the default options of these locks. */
+public suspend fun <T> ReactiveRedisLocks.singleFlightAndAwait(
+    key: String,
+    lookup: suspend () -> T?,
+    compute: suspend CoroutineScope.(RedisLock) -> T,
+): T = singleFlightAndAwait(key, defaults(), lookup, compute)
+
+/**
+ * Returns what [lookup] finds, and has one caller across all processes [compute] the value if that is `null`. The
+ * variant of [ReactiveRedisLocks.singleFlight] for coroutines; see there for flights, waiting and errors. The key must
+ * identify the value, including its tenant and type.
+ *
+ * Both functions run in the context of the flight's first caller, with its dispatcher, but not as its children:
+ * cancelling a caller affects no other, and a computation that has begun finishes. Only the loss of the flight's lock
+ * cancels it. The release waits for the computation and its children. A `null` from it goes to all callers.
+ *
+ * @throws LockNotAcquiredException when this caller's wait is over and the value is still missing
+ * @throws io.redislock.LockUnavailableException when Redis did not answer
+ * @throws io.redislock.LockLostException when the flight's lock was lost
+ */
+public suspend fun <T> ReactiveRedisLocks.singleFlightAndAwait(
+    key: String,
+    options: LockOptions,
+    lookup: suspend () -> T?,
+    compute: suspend CoroutineScope.(RedisLock) -> T,
+): T {
+    val caller = currentCoroutineContext()
+    val value =
+        singleFlight(key, options, detachedMono(caller) { lookup() }) { lock ->
+            detachedMono(caller) {
+                lock.requireHeld()
+                compute(lock)
+            }
+        }.awaitValue()
+    @Suppress("UNCHECKED_CAST") // null only if a computation for this key has returned it
+    return value as T
 }
 
 /** As the other [acquireAndAwait] with the default options of these locks. */

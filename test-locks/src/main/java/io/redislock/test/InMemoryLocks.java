@@ -9,6 +9,7 @@ import io.redislock.internal.lease.LeaseClock;
 import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.test.internal.InMemoryLockStore;
 import io.redislock.test.internal.ReactorClock;
@@ -17,6 +18,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.Function;
 import reactor.core.publisher.Mono;
 
 /**
@@ -160,6 +162,12 @@ public final class InMemoryLocks implements ReactiveRedisLocks {
     @Override
     public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
         return locks.acquireOrFail(key, options);
+    }
+
+    @Override
+    public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
+            Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
+        return SingleFlight.through(this, key, locks.singleFlight(key, options, lookup, compute));
     }
 
     @Override

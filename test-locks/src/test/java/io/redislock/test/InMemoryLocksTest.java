@@ -47,6 +47,17 @@ class InMemoryLocksTest {
     }
 
     @Test
+    void callersThatMissOneKeyShareAFlight() {
+        locks.makeBusy("key");
+        locks.singleFlight("key", Mono.empty(), lock -> Mono.just("first")).subscribe(signals::add);
+        locks.singleFlight("key", Mono.empty(), lock -> Mono.just("second")).subscribe(signals::add);
+
+        locks.makeFree("key");
+
+        assertThat(signals).containsExactly("first", "first");
+    }
+
+    @Test
     void thousandsOfCallersGetABusyLockOneAfterTheOther() {
         locks.makeBusy("key");
         Flux.range(0, 5_000).flatMap(caller -> locks.withLock("key", lock -> Mono.just(caller)), 5_000)

@@ -9,10 +9,12 @@ import io.redislock.Outage;
 import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.flight.SingleFlight;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.Function;
 import reactor.core.publisher.Mono;
 
 /**
@@ -113,6 +115,12 @@ public final class ObservedLocks implements ReactiveRedisLocks {
     @Override
     public String notifications() {
         return locks.notifications();
+    }
+
+    @Override
+    public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
+            Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
+        return SingleFlight.through(this, key, locks.singleFlight(key, options, lookup, compute));
     }
 
     @Override

@@ -69,6 +69,14 @@ class EnclosingJdbcTransactionTest {
     }
 
     @Test
+    void flightIsNotLoggedBecauseItIsMeantToRunOutside(CapturedOutput output) {
+        run(locks -> transaction.execute(status ->
+                locks.singleFlight("a", Mono.empty(), lock -> Mono.just("built")).block(Await.PATIENCE)));
+
+        assertThat(output.getAll()).doesNotContain(WARNING);
+    }
+
+    @Test
     void lockAfterTheCompletionIsNotLogged(CapturedOutput output) {
         run(locks -> transaction.executeWithoutResult(status ->
                 TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {

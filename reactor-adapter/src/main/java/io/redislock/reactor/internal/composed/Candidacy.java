@@ -39,9 +39,6 @@ public final class Candidacy {
 
     private static final Logger LOG = Loggers.getLogger(RedisLock.class);
 
-    /** A limit that is never reached, and still countable in nanoseconds. */
-    private static final Duration CENTURY = Duration.ofDays(36_500);
-
     private final ReactiveRedisLocks locks;
     private final String key;
     private final LockOptions options;
@@ -54,7 +51,7 @@ public final class Candidacy {
         }
         this.locks = locks;
         this.key = key;
-        this.options = options.autoRenew(CENTURY).waitAtMost(CENTURY).retry(Long.MAX_VALUE, options.retryDelay());
+        this.options = WaitBudget.endless(options).autoRenew(WaitBudget.CENTURY);
         Mono<RedisLock> asGiven = locks.acquireOrFail(key, this.options);
         this.acquisition = options.isFenced() ? asGiven : fencedOr(asGiven);
     }

@@ -3,16 +3,21 @@ package io.redislock.reactor.internal.composed;
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.LeaseClock;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** One wait for a series of acquisitions. It begins with the first, because only the engine has the clock. */
-final class WaitBudget {
+public final class WaitBudget {
 
     /** To ask, for a rival to give a key back, and to ask again; and one more, because round trips vary. */
     private static final int STEPS_OF_A_WAIT = 4;
     /** Near the server, the work for many keys takes longer than the round trip that one key has shown. */
     private static final long SHORTEST_STEP_NANOS = Duration.ofMillis(10).toNanos();
+
+    /** A limit that is never reached, and still countable in nanoseconds. */
+    static final Duration CENTURY = Duration.ofDays(36_500);
 
     private final LockOptions options;
     private volatile @Nullable LongSupplier spentNanos;
@@ -47,14 +52,22 @@ final class WaitBudget {
     /** Zero without a clock. */
     Duration left() {
         LongSupplier spent = spentNanos;
-        Duration retries = durationOfRetries();
-        Duration whole = options.waitAtMost().filter(wait -> wait.compareTo(retries) < 0).orElse(retries);
-        Duration left = spent == null ? Duration.ZERO : whole.minusNanos(spent.getAsLong());
+        Duration left = spent == null ? Duration.ZERO : whole(options).minusNanos(spent.getAsLong());
         return left.isNegative() ? Duration.ZERO : left;
     }
 
+    /** How long a call with these options waits, by its limit or by its retries. */
+    public static Duration whole(LockOptions options) {
+        return Collections.min(List.of(options.waitAtMost().orElse(CENTURY), durationOfRetries(options), CENTURY));
+    }
+
+    /** These options, for a wait that only a cancel ends. */
+    public static LockOptions endless(LockOptions options) {
+        return options.waitAtMost(CENTURY).retry(Long.MAX_VALUE, options.retryDelay());
+    }
+
     /** Without jitter. Counted in doubles, which saturate when they are cast. */
-    private Duration durationOfRetries() {
+    private static Duration durationOfRetries(LockOptions options) {
         double delay = options.retryDelay().toNanos();
         double longest = Math.max(delay, options.maxRetryDelay().toNanos());
         double sum = 0;

@@ -94,7 +94,7 @@ public final class Signals {
         }
     }
 
-    void deliverElsewhere(Runnable result) {
+    public void deliverElsewhere(Runnable result) {
         Admission.Slot slot = admission.admitResult();
         signalElsewhere(() -> {
             admission.end(slot);

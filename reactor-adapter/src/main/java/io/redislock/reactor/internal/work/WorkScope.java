@@ -37,8 +37,8 @@ import reactor.util.context.ContextView;
  */
 public final class WorkScope {
 
-    /** A key of its own, because a bare {@code acquire} inside the work sees the scope too. */
-    private enum Key { ACQUIRING }
+    /** Acquiring has a key of its own, because a bare {@code acquire} inside the work sees the scope too. */
+    private enum Key { ACQUIRING, FOR_RUNNING_WORK }
 
     /** Another implementation of the locks may be a test's, which runs on virtual time. */
     private static final Time UNSERVED = Time.of(LeaseClock.system());
@@ -89,7 +89,17 @@ public final class WorkScope {
         while (scope != null && scope.term) {
             scope = firstRunning(scope.outer);
         }
-        return scope != null || BlockedThread.scopeOfThisThread() != null;
+        return scope != null || BlockedThread.scopeOfThisThread() != null || context.hasKey(Key.FOR_RUNNING_WORK);
+    }
+
+    /**
+     * The context for a call that neither keeps the caller's locks nor ends with them.
+     *
+     * @param forRunningWork whether running work waits for the call, so that a drain must admit it
+     */
+    public static Context detached(Context caller, boolean forRunningWork) {
+        Context outside = caller.delete(WorkScope.class).delete(Key.ACQUIRING);
+        return forRunningWork ? outside.put(Key.FOR_RUNNING_WORK, true) : outside;
     }
 
     /** Whether an acquisition with this context is that of a candidate for leader. */
@@ -157,7 +167,8 @@ public final class WorkScope {
 
     /** The context of the work. */
     public Context within(Context caller) {
-        return WorkContext.of(Objects.requireNonNull(lock, "running"), caller).put(WorkScope.class, this);
+        return WorkContext.of(Objects.requireNonNull(lock, "running"), caller.delete(Key.FOR_RUNNING_WORK))
+                .put(WorkScope.class, this);
     }
 
     /**

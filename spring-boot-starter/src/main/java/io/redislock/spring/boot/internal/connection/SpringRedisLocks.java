@@ -12,6 +12,7 @@ import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.composed.Candidacy;
+import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.work.WorkScope;
@@ -102,6 +103,13 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     @Override
     public Optional<Outage> lastOutage() {
         return connection.lastOutage();
+    }
+
+    @Override
+    public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
+            Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
+        return SingleFlight.of(this, key, options, lookup, compute)
+                .sharedWith(connection::current, EnclosingTransactions::outside);
     }
 
     @Override

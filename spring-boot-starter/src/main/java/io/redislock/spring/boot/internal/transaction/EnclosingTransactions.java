@@ -5,14 +5,20 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.spring.boot.internal.advice.Tether;
+import io.redislock.spring.boot.internal.coroutine.RunningCoroutines;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.transaction.reactive.TransactionContext;
+import org.springframework.transaction.reactive.TransactionContextManager;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
+import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /** Warns of locks that are acquired inside a transaction, once for each transactional method and lock name. */
@@ -23,11 +29,26 @@ public final class EnclosingTransactions {
     /** Bounds memory and the log in an application that generates names. */
     private static final int MAX_WARNINGS = 1000;
 
+    /** Spring's holder of suspended transactions is not public, so its key is read from a context that has one. */
+    private static final List<Object> OF_THE_CALLER = Stream.concat(
+            TransactionContextManager.getOrCreateContextHolder().apply(Context.empty()).stream().map(Map.Entry::getKey),
+            Stream.of(TransactionContext.class, GuardedTransaction.class, RunningCoroutines.class, Tether.class))
+            .toList();
+
     private final Set<List<String>> reported = ConcurrentHashMap.newKeySet();
     private final String keyPrefix;
 
     public EnclosingTransactions(String keyPrefix) {
         this.keyPrefix = keyPrefix;
+    }
+
+    /** The context for work that outlasts its caller: no part of that caller's transaction, or of its rollback. */
+    public static Context outside(Context caller) {
+        Context outside = caller.put(EnclosingTransactions.class, true);
+        for (Object key : OF_THE_CALLER) {
+            outside = outside.delete(key);
+        }
+        return outside;
     }
 
     /** Must be called on the subscribing thread, to which a JDBC or JPA transaction is bound. */
@@ -37,13 +58,18 @@ public final class EnclosingTransactions {
             warn(context, key, options,
                     Objects.requireNonNullElse(reactive.getCurrentTransactionName(), "a TransactionalOperator"),
                     "Acquire the lock first and begin the transaction inside it.");
-        } else if (isInThreadBoundTransaction()) {
+        } else if (isInThreadBoundTransaction() && !isMeantToBeOutside(context)) {
             warn(context, key, options, Objects.requireNonNullElse(
                             TransactionSynchronizationManager.getCurrentTransactionName(), "a TransactionTemplate"),
                     "Work that is passed to the lock runs on another thread, outside this JDBC or JPA transaction, so "
                             + "its writes survive a rollback. Acquire the lock first, outside any transaction: "
                             + "withLockCallable(key, lock -> bean.transactionalMethod()).");
         }
+    }
+
+    /** Only the lock around that work: the locks inside it have a scope, and may be in a transaction of its own. */
+    private static boolean isMeantToBeOutside(ContextView context) {
+        return context.hasKey(EnclosingTransactions.class) && WorkScope.current(context) == null;
     }
 
     /** The transaction still counts as active in the listeners that run after it, but its synchronization does not. */

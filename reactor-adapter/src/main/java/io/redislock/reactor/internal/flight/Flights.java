@@ -1,0 +1,81 @@
+package io.redislock.reactor.internal.flight;
+
+import io.redislock.LockUnavailableException;
+import io.redislock.internal.protocol.LockKey;
+import io.redislock.reactor.internal.holding.Closing;
+import io.redislock.reactor.internal.holding.Signals;
+import io.redislock.reactor.internal.overload.Admission;
+import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.time.Time;
+import io.redislock.reactor.internal.work.WorkScope;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+import reactor.core.publisher.Mono;
+
+/** The flights of one engine that can still be joined, by their key on the server. */
+public final class Flights {
+
+    final Time time;
+    final Closing closing;
+    final Signals signals;
+    final Admission admission;
+
+    private final Object issuer;
+    private final Map<LockKey, Flight<?>> open = new ConcurrentHashMap<>();
+
+    /** @param issuer identifies the engine's own grants */
+    public Flights(Object issuer, Time time, Closing closing, Signals signals, Admission admission) {
+        this.issuer = issuer;
+        this.time = time;
+        this.closing = closing;
+        this.signals = signals;
+        this.admission = admission;
+    }
+
+    /** Nobody finds this flight any more. */
+    void remove(LockKey key, Flight<?> flight) {
+        open.remove(key, flight);
+    }
+
+    <T> Mono<T> serve(SingleFlight<T> call, LockKey key) {
+        return signals.scheduled(key, Mono.deferContextual(context -> {
+            // Asked now: a blocking function is recognized by its thread, which the lookup may leave.
+            WorkScope enclosing = WorkScope.around(context);
+            boolean nested = WorkScope.encloses(context);
+            return call.orElse(Mono.defer(() -> holds(enclosing, key) ? call.ownKey()
+                    : missed(call, key, nested).onErrorResume(failure -> isRefusal(failure, nested),
+                            refusal -> closing.refusal(nested ? null : enclosing, refusal))));
+        }));
+    }
+
+    private boolean holds(@Nullable WorkScope work, LockKey key) {
+        return work != null
+                && work.grantsOf(key).stream().anyMatch(grant -> grant.issuer() == issuer && grant.isAcquired());
+    }
+
+    private boolean isRefusal(Throwable failure, boolean nested) {
+        return failure instanceof LockUnavailableException && closing.refusesLock(nested);
+    }
+
+    private <T> Mono<T> missed(SingleFlight<T> call, LockKey key, boolean nested) {
+        if (closing.refusesLock(nested)) {
+            return Mono.error(Unavailable.closed(key));
+        }
+        return Mono.<Mono<T>>create(sink -> board(new Passenger<>(this, call, nested, sink), key))
+                .flatMap(Function.identity());
+    }
+
+    @SuppressWarnings("unchecked") // the key identifies the value, and so its type
+    private <T> void board(Passenger<T> caller, LockKey key) {
+        Flight<T> own = new Flight<>(this, key, caller);
+        Flight<T> running;
+        do {
+            running = (Flight<T>) open.putIfAbsent(key, own);
+        } while (running != null && !running.join(caller));
+        if (running == null) {
+            own.start();
+        }
+    }
+}

@@ -1,0 +1,86 @@
+package io.redislock.reactor.internal.flight;
+
+import io.redislock.internal.protocol.LockKey;
+import io.redislock.reactor.internal.composed.WaitBudget;
+import io.redislock.reactor.internal.overload.Admission;
+import java.time.Duration;
+import java.util.function.Consumer;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.MonoSink;
+import reactor.util.context.Context;
+
+/** A caller that has missed, and waits for a {@link Flight}. Whoever takes it off the flight ends it, once. */
+final class Passenger<T> {
+
+    private final Flights flights;
+    private final SingleFlight<T> call;
+    private final boolean nested;
+    private final MonoSink<Mono<T>> sink;
+    private final Disposable.Composite held = Disposables.composite();
+
+    /**
+     * @param nested whether the call comes from running work
+     * @param sink takes what the call goes on with
+     */
+    Passenger(Flights flights, SingleFlight<T> call, boolean nested, MonoSink<Mono<T>> sink) {
+        this.flights = flights;
+        this.call = call;
+        this.nested = nested;
+        this.sink = sink;
+    }
+
+    SingleFlight<T> call() {
+        return call;
+    }
+
+    boolean isNested() {
+        return nested;
+    }
+
+    Context context() {
+        return Context.of(sink.contextView());
+    }
+
+    void onCancel(Disposable leave) {
+        sink.onCancel(leave);
+    }
+
+    /**
+     * Counts the caller as pending until the result is disposed.
+     *
+     * @throws io.redislock.LockUnavailableException if it is refused
+     */
+    Disposable admit(LockKey key, int ahead) {
+        Admission admission = flights.admission;
+        Admission.Slot slot = admission.admit(key, call.options(), Admission.Origin.of(context(), nested), ahead);
+        return () -> admission.end(slot);
+    }
+
+    /** @param waitOver called on the timer's thread, with the time waited */
+    void await(Disposable pending, Consumer<Duration> waitOver) {
+        Duration wait = WaitBudget.whole(call.options());
+        keep(pending);
+        keep(flights.time.schedule(() -> waitOver.accept(wait), wait));
+    }
+
+    private void keep(Disposable resource) {
+        if (!held.add(resource)) { // it has ended meanwhile
+            resource.dispose();
+        }
+    }
+
+    void cancelled() {
+        held.dispose();
+    }
+
+    /**
+     * Goes on in a task of its own. In the flight's signal, all subscribers would count as one against the budget of
+     * the event loop, and one that blocks would hold up the rest.
+     */
+    void end(Mono<T> outcome) {
+        held.dispose();
+        flights.signals.deliverElsewhere(() -> sink.success(outcome));
+    }
+}
