@@ -15,14 +15,12 @@ import reactor.core.publisher.Mono;
  * wait and read what it built.
  *
  * <pre>
- *   caller 1   cache: none -- lock ------ cache: none -- builds, writes -- releases
- *   caller 2   cache: none -- busy ............................................ lock -- cache: there
- *   caller 3   cache: there
+ *   process A   cache: none -- lock ------ cache: none -- builds, writes -- releases
+ *   process B   cache: none -- busy ............................................ lock -- cache: there
  * </pre>
  *
- * <p>The lock saves work here, it does not guard anything: should one be lost, two build the same, and the cache has
- * the later one. Each of those who wait takes the lock for one look at the cache, one after the other. Where
- * thousands may wait, let the callers of a process share one {@code Mono}.
+ * <p>The callers of one process share a flight, and with it one lock. The lock saves work here, it does not guard
+ * anything: should one be lost, two build the same, and the cache has the later one.
  */
 final class CachedReport {
 
@@ -54,18 +52,13 @@ final class CachedReport {
     /**
      * Emits the report. Who waits in vain looks once more, and then fails with {@link LockNotAcquiredException}: a
      * caller may answer "try again in {@code holderRemaining()}", or show an older report if it has one. Building it
-     * here after all is what the lock is there to prevent. When the builder fails, its caller gets the error, and the
-     * next one of those who wait builds.
+     * here after all is what the lock is there to prevent. When the builder fails, all callers of its process get the
+     * error, and the next process builds.
      */
-    // snippet: rebuild-once
     Mono<String> get(String id) {
-        Mono<String> cached = Mono.defer(() -> redis.get("report:" + id));
-        return cached
-                .switchIfEmpty(locks.withLock("rebuild:" + id, options,
-                        lock -> cached.switchIfEmpty(build(id)))) // check again under the lock
-                .onErrorResume(LockNotAcquiredException.class, busy -> cached.switchIfEmpty(Mono.error(busy)));
+        return locks.singleFlight("rebuild:" + id, options, Mono.defer(() -> redis.get("report:" + id)),
+                lock -> build(id));
     }
-    // end
 
     private Mono<String> build(String id) {
         return Mono.defer(() -> builder.apply(id))

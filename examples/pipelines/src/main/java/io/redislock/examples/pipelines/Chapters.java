@@ -140,9 +140,9 @@ final class Chapters {
 
     private Mono<Void> cache() {
         AtomicInteger built = new AtomicInteger();
-        Function<String, Mono<String>> builder = id -> processes.events().whenWaiting(5)
+        Function<String, Mono<String>> builder = id -> processes.events().whenWaiting(1)
                 .doOnSubscribe(start -> story.tell("one builds"))
-                .doOnSuccess(end -> story.tell("five wait for it"))
+                .doOnSuccess(end -> story.tell("the other process waits for it"))
                 .then(Mono.fromSupplier(() -> "report no. " + built.incrementAndGet()));
         CachedReport inA = new CachedReport(a, CachedReport.PATIENT, processes.redis(), builder);
         CachedReport inB = new CachedReport(b, CachedReport.PATIENT, processes.redis(), builder);

@@ -24,7 +24,7 @@ class CachedReportTest {
 
     @Test
     void oneOfTwentyCallersInTwoProcessesBuildsAndTheOthersReadIt() {
-        Function<String, Mono<String>> builder = id -> on.processes().events().whenWaiting(19).then(build());
+        Function<String, Mono<String>> builder = id -> on.processes().events().whenWaiting(1).then(build());
         CachedReport inA = report(on.a(), builder);
         CachedReport inB = report(on.b(), builder);
 
@@ -80,19 +80,18 @@ class CachedReportTest {
     }
 
     @Test
-    void whenABuildFailsItsCallerIsToldAndTheNextOneBuilds() {
+    void whenABuildFailsItsCallerIsToldAndTheNextProcessBuilds() {
         AtomicInteger builds = new AtomicInteger();
-        CachedReport report = report(on.a(), id -> builds.incrementAndGet() == 1
+        Function<String, Mono<String>> builder = id -> builds.incrementAndGet() == 1
                 ? on.processes().events().whenWaiting(1).then(Mono.error(new IllegalStateException("no data")))
-                : build());
+                : build();
 
-        List<String> reports = Flux.merge(
-                        report.get("7").onErrorResume(IllegalStateException.class, no -> Mono.just("failed")),
-                        report.get("7").onErrorResume(IllegalStateException.class, no -> Mono.just("failed")))
+        List<String> reports = Flux.just(on.a(), on.b())
+                .flatMap(locks -> report(locks, builder).get("7").onErrorReturn(IllegalStateException.class, "failed"))
                 .collectList()
                 .block(OnRedis.SOON);
 
-        assertThat(reports).containsExactly("failed", "report no. 1");
+        assertThat(reports).containsExactlyInAnyOrder("failed", "report no. 1");
     }
 
     private static void somebodyElseBuilds() {

@@ -49,7 +49,7 @@ class PipelinesTest {
                 "every 100 ms, B's clock 30 ms late: no tick is run twice");
         assertThat(chapter("4. A cache")).containsExactly(
                 "one builds",
-                "five wait for it",
+                "the other process waits for it",
                 "all six have report no. 1",
                 "another report, which is not ready in time: busy, come back later");
         assertThat(chapter("5. A long import")).containsExactly(
