@@ -10,6 +10,7 @@ import io.redislock.reactor.internal.holding.Leases;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Time;
+import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.waiting.Waiter;
 import io.redislock.reactor.internal.work.WorkScope;
 import org.jspecify.annotations.Nullable;
@@ -23,7 +24,7 @@ import reactor.util.context.ContextView;
  *
  * @param scheduler the one that the application has configured, if any
  */
-record Acquisition(Leases leases, Time clock, Closing closing, LockOptions options, Waiter waiter,
+record Acquisition(Leases leases, Time clock, Closing closing, LockTable table, LockOptions options, Waiter waiter,
         @Nullable Scheduler scheduler) implements MonoDiscardOnCancel.Source<RedisLock> {
 
     @Override
@@ -39,7 +40,7 @@ record Acquisition(Leases leases, Time clock, Closing closing, LockOptions optio
             }
             SeveralKeys.Part several = SeveralKeys.partOf(context);
             if (several != null) {
-                several.servedBy(clock, waiter.admission()::spare);
+                several.servedBy(clock, table.admission()::spare);
                 waiter.whenWaiting(several::waits);
             }
             WorkScope enclosing = WorkScope.around(context);
@@ -53,7 +54,7 @@ record Acquisition(Leases leases, Time clock, Closing closing, LockOptions optio
     }
 
     private Mono<RedisLock> ownLease(boolean oneOfSeveral) {
-        return waiter.map(lease -> {
+        return table.acquire(waiter).map(lease -> {
             LockHandle handle = new LockHandle(lease);
             lease.renewWhileReachable(handle, oneOfSeveral);
             return handle;
@@ -82,7 +83,7 @@ record Acquisition(Leases leases, Time clock, Closing closing, LockOptions optio
 
     @Override
     public void cancelled() {
-        waiter.cancelled();
+        table.cancel(waiter);
     }
 
     @Override

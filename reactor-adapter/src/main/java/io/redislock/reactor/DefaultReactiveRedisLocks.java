@@ -26,7 +26,6 @@ import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.Outages;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.waiting.LockTable;
-import io.redislock.reactor.internal.waiting.Waiter;
 import io.redislock.reactor.internal.work.CallerSignals;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -192,8 +191,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         if (options.isFenced()) {
             lockKey.companion(); // throws if the key cannot have one
         }
-        return signals.detached(lockKey, () -> new Acquisition(leases, time, closing, options,
-                new Waiter(leases, table, lockKey, options, emptyWhenBusy), scheduler));
+        return signals.detached(lockKey, () -> new Acquisition(leases, time, closing, table, options,
+                table.newWaiter(leases, lockKey, options, emptyWhenBusy), scheduler));
     }
 
     private void requireSupported(LockOptions options) {

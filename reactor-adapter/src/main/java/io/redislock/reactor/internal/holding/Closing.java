@@ -123,7 +123,7 @@ public final class Closing {
             }
         }
 
-        final boolean isDone() {
+        protected final boolean isDone() {
             return countedIn == null;
         }
     }

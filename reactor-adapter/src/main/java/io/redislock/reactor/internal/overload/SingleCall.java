@@ -20,7 +20,7 @@ public final class SingleCall<T> extends Ticket {
 
     /** @param command makes the command for what is left of the timeout */
     public SingleCall(LockOptions options, Function<Duration, Mono<T>> command) {
-        super(options.commandTimeout(), Duration.ZERO);
+        super(options.commandTimeout(), 0);
         this.options = options;
         this.command = command;
     }

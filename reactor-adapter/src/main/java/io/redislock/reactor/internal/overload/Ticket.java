@@ -25,11 +25,11 @@ public abstract class Ticket extends Deadline {
 
     /**
      * @param timeout for the answer, and for the server's stalls while the command queues
-     * @param wait how long it may queue in all; a call that does not wait that long still gets one timeout
+     * @param waitNanos how long it may queue in all; a call that does not wait that long still gets one timeout
      */
-    protected Ticket(Duration timeout, Duration wait) {
+    protected Ticket(Duration timeout, long waitNanos) {
         this.timeout = timeout;
-        this.waitNanos = Math.max(timeout.toNanos(), wait.toNanos());
+        this.waitNanos = Math.max(timeout.toNanos(), waitNanos);
     }
 
     /** Sends the command, whose outcome must be reported by {@link #leave()} or {@link #leave(Throwable)}. */

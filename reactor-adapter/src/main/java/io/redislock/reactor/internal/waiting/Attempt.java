@@ -1,6 +1,5 @@
 package io.redislock.reactor.internal.waiting;
 
-import io.redislock.LockOptions;
 import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.OwnerToken;
@@ -12,12 +11,10 @@ import io.redislock.reactor.internal.overload.Ticket;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Outages.Call;
 import io.redislock.reactor.internal.store.StoreFailure;
-import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
-import java.util.concurrent.RejectedExecutionException;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
@@ -25,12 +22,12 @@ import reactor.util.context.Context;
 
 /**
  * One acquire command for a key, with an owner value and a validity of its own. It belongs to the {@link LockEntry}:
- * when the waiter that it was made for has left, the next one may get its lock.
- * For a shared key it has an owner value for each of several waiters.
+ * when the waiter that it was made for has left, the next one may get its lock. For a shared key it has an owner value
+ * for each of several waiters.
  */
 final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply>> {
 
-    private record Claim(List<OwnerToken> tokens, Validity validity, Duration timeout, long sentNanos) {
+    private record Sent(List<OwnerToken> tokens, Validity validity, Duration timeout, long atNanos) {
     }
 
     private final LockEntry entry;
@@ -38,40 +35,44 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
     private final int leases;
     private final long madeNanos;
     /** Absent while the command waits for the window, so that waiting takes nothing from the lease. */
-    private volatile @Nullable Claim claim;
+    private volatile @Nullable Sent sent;
 
     /**
      * @param leases how many to ask for
      * @param timeout how long the waiter still waits for an answer
      */
     Attempt(LockEntry entry, Waiter waiter, int leases, Duration timeout, long now) {
-        super(timeout, Duration.ofNanos(Math.max(0, waiter.endNanos() - now)));
+        super(timeout, waiter.endNanos() - now);
         this.madeNanos = now;
         this.entry = entry;
         this.waiter = waiter;
         this.leases = leases;
     }
 
+    /** @param contended whether other calls or processes wait for its outcome too */
+    void start(boolean contended) {
+        entry.environment().admission().send(this, waiter.key(), waiter.origin(), contended);
+    }
+
     @Override
     protected void send(Duration timeout) {
-        try {
-            LockOptions options = waiter.options();
-            Duration expiry = options.expiry();
-            List<OwnerToken> tokens = waiter.leases().newTokens(leases);
-            claim = new Claim(tokens, Validity.ofCommandSentNow(clock(), expiry), timeout, waiter.now());
-            waiter.leases().acquire(waiter.key(), tokens, options, timeout, this);
-        } catch (RejectedExecutionException shutDown) { // there are no timers any more
-            onError(shutDown);
-        }
+        List<OwnerToken> tokens = waiter.leases().newTokens(leases);
+        sent = new Sent(tokens, Validity.ofCommandSentNow(entry.environment().clock(), waiter.options().expiry()),
+                timeout, entry.environment().now());
+        waiter.leases().acquire(waiter.key(), tokens, waiter.options(), timeout, this);
     }
 
     @Override
     protected void notSent(Throwable failure) {
+        failed(failure);
+    }
+
+    private void failed(Throwable failure) {
         entry.onWaiting((waiting, now) -> waiting.failed(this, failure, now));
     }
 
-    private Claim claim() {
-        return Objects.requireNonNull(claim, "sent");
+    private Sent sent() {
+        return Objects.requireNonNull(sent, "sent");
     }
 
     /** The waiter that the attempt was made for. */
@@ -81,19 +82,19 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
 
     /** Whether a lease that it gives would be over already. */
     boolean isOver() {
-        return claim().validity.isOver(clock());
+        return sent().validity.isOver(entry.environment().clock());
     }
 
     /** How long it has waited for admission while Redis was prompt. */
     long localDelayNanos(long now) {
-        Claim sent = claim;
-        return Math.max(0, (sent == null ? now : sent.sentNanos) - madeNanos - stalledNanos());
+        Sent command = sent;
+        return Math.max(0, (command == null ? now : command.atNanos) - madeNanos - stalledNanos());
     }
 
     /** The acquired lock, as a lease of the given waiter. */
     HeldLease lease(int index, Waiter holder, Answer<AcquireReply> answer) {
         OwnedKey acquired = owned(index, holder, answer.resent());
-        return new HeldLease(waiter.leases(), acquired, claim().validity, answer.reply().fencingToken());
+        return new HeldLease(waiter.leases(), acquired, sent().validity, answer.reply().fencingToken());
     }
 
     /** Gives the lease to its waiter, once the replicas that it wants have acknowledged it. */
@@ -102,8 +103,8 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
             holder.granted(lease);
             return;
         }
-        Duration sinceSent = Duration.ofNanos(waiter.now() - claim().sentNanos);
-        Duration left = holder == waiter ? claim().timeout.minus(sinceSent)
+        Duration sinceSent = Duration.ofNanos(entry.environment().now() - sent().atNanos);
+        Duration left = holder == waiter ? sent().timeout.minus(sinceSent)
                 : holder.options().commandTimeout().minus(Collections.min(List.of(sinceSent, holder.waited())));
         new ReplicatedGrant(holder, lease).await(answer, left);
     }
@@ -131,16 +132,12 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
     /** Releases the key that it may have acquired although it failed. */
     void cleanUpAfter(Throwable failure) {
         if (failure instanceof StoreFailure store) {
-            waiter.table().closing().whenOver(store, this::releaseAll);
+            entry.environment().closing().whenOver(store, this::releaseAll);
         }
     }
 
     private OwnedKey owned(int index, Waiter holder, boolean copyMayFollow) {
-        return new OwnedKey(waiter.key(), claim().tokens.get(index).value(), holder.options(), copyMayFollow);
-    }
-
-    private Time clock() {
-        return waiter.table().clock();
+        return new OwnedKey(waiter.key(), sent().tokens.get(index).value(), holder.options(), copyMayFollow);
     }
 
     /** Reports to the entry how a command ends that had no answer in time. */
@@ -162,7 +159,7 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
     @Override
     public void onNext(Answer<AcquireReply> answer) {
         if (!answer.reply().acquired() && !RequiredReplicas.any(waiter.options())) { // busy says nothing of replicas
-            waiter.table().signals().outages().succeeded(Call.ATTEMPT);
+            entry.environment().signals().outages().succeeded(Call.ATTEMPT);
         }
         leave();
         answered(answer);
@@ -171,7 +168,7 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
     @Override
     public void onError(Throwable failure) {
         leave(failure);
-        entry.onWaiting((waiting, now) -> waiting.failed(this, failure, now));
+        failed(failure);
     }
 
     @Override

@@ -14,7 +14,7 @@ import java.time.Duration;
 final class ChangePace {
 
     /** Also how far apart two readings of the same lease's end can be. */
-    private static final long SHORTEST_GAP_NANOS = 2 * Pacing.PTTL_NANOS;
+    private static final long SHORTEST_GAP_NANOS = 2 * Moments.PTTL_NANOS;
     /** On a shared key the gap grows by this part of itself, and so stays about this part of the time waited. */
     private static final int SHARED_PART = 16;
 
@@ -37,7 +37,7 @@ final class ChangePace {
     /**
      * An attempt was busy.
      *
-     * @param holderEndNanos when the holder's lease ends; {@link LockTable#NEVER} when it has no end
+     * @param holderEndNanos when the holder's lease ends; {@link Moments#NEVER} when it has no end
      * @param afterChange whether the attempt was made because of a change
      * @param shared whether the key may have several holders
      */

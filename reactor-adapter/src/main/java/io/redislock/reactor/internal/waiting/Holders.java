@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.waiting;
 
+import io.redislock.internal.protocol.Sharing;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.HolderRelease;
 import io.redislock.reactor.internal.operator.Steps;
@@ -15,8 +16,7 @@ final class Holders {
     private @Nullable HeldLease oldest;
     /** Created for the second reader or permit. */
     private @Nullable Set<HeldLease> others;
-    private Kind kind = Kind.EXCLUSIVE;
-    /** Whether all have been told to check their leases since the last change. */
+    /** Whether every holder has been told to check its lease since the key last changed. */
     private boolean allChecked;
 
     @Nullable HeldLease oldest() {
@@ -31,12 +31,14 @@ final class Holders {
     }
 
     boolean areReaders() {
-        return oldest != null && kind == Kind.READER;
+        return oldest != null && oldest.sharing().kind() == Sharing.Kind.READERS;
     }
 
     /** Whether these holders alone make the key busy for a waiter. */
     boolean keepOut(Waiter waiter) {
-        return oldest != null && !waiter.kind().fitsBeside(kind, 1 + (others == null ? 0 : others.size()));
+        Sharing wanted = waiter.sharing();
+        int count = 1 + (others == null ? 0 : others.size());
+        return oldest != null && (oldest.sharing().kind() != wanted.kind() || count >= wanted.limit());
     }
 
     boolean areIncompatibleWith(Waiter waiter) {
@@ -44,7 +46,7 @@ final class Holders {
     }
 
     /** Holders that cannot share the key with the new one have lost it, and do not know it yet. */
-    void add(HeldLease lease, Kind added, Steps steps) {
+    void add(HeldLease lease, Steps steps) {
         if (oldest != null && lease.sharing().isShared() && lease.sharing().kind() == oldest.sharing().kind()) {
             if (others == null) {
                 others = new LinkedHashSet<>();
@@ -57,7 +59,6 @@ final class Holders {
         }
         oldest = lease;
         others = null;
-        kind = added;
     }
 
     /** Gives the lease to the first waiter without a command. Returns false when that is not possible. */
@@ -91,7 +92,7 @@ final class Holders {
         return true;
     }
 
-    /** A shared key changes all the time, so the oldest holder checks for all. */
+    /** A shared key changes all the time, so only the oldest holder checks. If it has lost, all others check. */
     void checkOldest(Steps steps) {
         allChecked = false;
         if (oldest != null) {
@@ -104,7 +105,7 @@ final class Holders {
         all().forEach(holder -> steps.then(holder::keyChanged));
     }
 
-    /** What has ended one lease may have ended the others. */
+    /** Whatever ended this lease, such as a deletion of the key, may have ended the others too. */
     void lost(HeldLease lease, Steps steps) {
         if (!remove(lease)) {
             return;

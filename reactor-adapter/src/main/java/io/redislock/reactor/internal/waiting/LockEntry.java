@@ -5,11 +5,11 @@ import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.HolderRelease;
 import io.redislock.reactor.internal.operator.Steps;
+import io.redislock.reactor.internal.queue.Turn;
 import io.redislock.reactor.internal.store.Unavailable;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
-import java.util.concurrent.RejectedExecutionException;
+import java.util.Map;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import java.util.function.ObjIntConsumer;
@@ -20,7 +20,7 @@ import reactor.core.Disposables;
 
 /**
  * One key in this process. It routes each event to the key's {@link Holders}, its {@link Waiting} and its {@link Turn},
- * and ends when it has no waiter, attempt or holder. The rules that these classes cite are in
+ * and ends when it has no waiter, attempt or holder. Closing waits for that. The rules that these classes cite are in
  * {@code docs/architecture.md}.
  *
  * <p>An event changes the state under this object's monitor, for a few instructions that call no foreign code. Then
@@ -31,23 +31,25 @@ final class LockEntry extends Closing.Pending {
 
     private static final Disposable NO_TIMER = Disposables.disposed();
 
-    private final LockTable table;
+    private final WaitEnvironment environment;
+    private final Map<String, LockEntry> table;
     private final String key;
     private final Holders holders = new Holders();
     private final Turn turn;
-    /** Most held locks are never waited for, so little is kept for them. */
+    /** Absent while there is no waiter or attempt, which keeps a held lock small. */
     private @Nullable Waiting waiting;
-    private boolean gone;
     private Disposable timer = NO_TIMER;
-    private long timerNanos = LockTable.NEVER;
+    private long timerNanos = Moments.NEVER;
     /** What follows from the event that is being handled. */
     private final Steps steps = new Steps();
 
-    LockEntry(LockTable table, String key) {
-        super(table.closing());
+    /** @param table from which the entry removes itself when it ends */
+    LockEntry(WaitEnvironment environment, Map<String, LockEntry> table, String key) {
+        super(environment.closing());
+        this.environment = environment;
         this.table = table;
         this.key = key;
-        this.turn = table.queues().recall(key, table.now());
+        this.turn = environment.queues().recall(key, environment.now());
     }
 
     Holders holders() {
@@ -62,13 +64,13 @@ final class LockEntry extends Closing.Pending {
         return steps;
     }
 
-    ProcessQueues queues() {
-        return table.queues();
+    WaitEnvironment environment() {
+        return environment;
     }
 
     /** Whether the server reports when the key changes. */
     boolean isWatched() {
-        return table.isWatched(key);
+        return environment.store().isWatched(key);
     }
 
     // ---- callers --------------------------------------------------------------------------------------------------
@@ -102,7 +104,7 @@ final class LockEntry extends Closing.Pending {
     void dismiss() {
         onWaiting((callers, now) -> callers.waiters().all().stream().filter(Waiter::isRefused)
                 .forEach(waiter -> callers.unavailable(waiter, Unavailable.CLOSED)));
-        if (table.closing().isClosed()) {
+        if (environment.closing().isClosed()) {
             on(now -> holders.all().forEach(holder -> steps.then(holder::close)));
         }
     }
@@ -125,7 +127,7 @@ final class LockEntry extends Closing.Pending {
         on(now -> {
             holders.remove(lease);
             if (isRoomHere()) {
-                turn.released(queues().isAvailable(key), now);
+                turn.released(environment.queues().isAvailable(key), now);
             }
             tell(Pacing::mayBeFree);
         });
@@ -179,13 +181,13 @@ final class LockEntry extends Closing.Pending {
 
     /** A key of the queue between processes has changed. */
     void queueChanged() {
-        on(now -> Optional.ofNullable(turn.place()).ifPresent(place -> steps.send(place::changed)));
+        onWaiting((callers, now) -> callers.rivals().queueChanged());
     }
 
     /** The server no longer reports changes: waiters that relied on it follow their schedules again. */
     void unwatched() {
         onWaiting((callers, now) -> {
-            turn.leave(this);
+            callers.rivals().leave();
             callers.waiters().all().forEach(waiter -> callers.resumeSchedule(waiter, now));
         });
     }
@@ -220,15 +222,15 @@ final class LockEntry extends Closing.Pending {
         return waiting == null ? null : waiting.waiters().first();
     }
 
-    /** Whether a caller waits, and not for the holders in this process alone. */
+    /** Whether there is a waiter that the holders in this process do not keep out. */
     private boolean isRoomHere() {
         Waiter first = first();
         return first != null && !holders.keepOut(first);
     }
 
-    private void tell(Consumer<Pacing> news) {
+    private void tell(Consumer<Pacing> event) {
         if (waiting != null) {
-            news.accept(waiting.pacing());
+            event.accept(waiting.pacing());
         }
     }
 
@@ -249,21 +251,20 @@ final class LockEntry extends Closing.Pending {
         Steps following;
         Closing.Pending running;
         synchronized (this) {
-            if (gone) {
+            if (isDone()) {
                 return false;
             }
-            long now = table.now();
+            long now = environment.now();
             event.accept(now);
             if (waiting != null) {
                 decide(waiting, now);
             }
             following = steps.take();
-            running = table.closing().delayClose(); // before the entry may end, so that closing waits for what follows
+            running = environment.closing().delayClose(); // the entry may end here, before its last steps have run
             if (waiting == null && holders.oldest() == null) {
-                gone = true;
-                turn.entryEnded(now);
-                queues().remember(key, turn);
+                environment.queues().remember(key, turn, now);
                 table.remove(key, this);
+                done();
             }
         }
         following.run();
@@ -277,17 +278,12 @@ final class LockEntry extends Closing.Pending {
         if (first() == null && !callers.isAsking()) {
             waiting = null;
             timer.dispose();
-            timerNanos = LockTable.NEVER;
+            timerNanos = Moments.NEVER;
         } else if (first() != null && untilNanos < timerNanos) {
             timer.dispose();
             timerNanos = untilNanos;
-            try {
-                timer = table.clock().schedule(() -> on(time -> timerNanos = LockTable.NEVER),
-                        Duration.ofNanos(Math.max(0, untilNanos - now)));
-            } catch (RejectedExecutionException shutDown) {
-                callers.waiters().all().forEach(waiter -> callers.end(waiter, shutDown));
-                decide(callers, now);
-            }
+            timer = environment.clock().schedule(() -> on(time -> timerNanos = Moments.NEVER),
+                    Duration.ofNanos(Math.max(0, untilNanos - now)));
         }
     }
 }

@@ -11,27 +11,27 @@ import reactor.core.Disposable;
 import reactor.core.Disposables;
 
 /**
- * Withholds a lease from its waiter until replicas have acknowledged it, and otherwise releases it. To the
+ * Withholds a lease from its caller until replicas have acknowledged it, and otherwise releases it. To the
  * {@link LockEntry} it is a holder like any other, so slow replicas neither occupy the window nor look like a silent
  * server to the other waiters.
  */
 final class ReplicatedGrant {
 
-    private final Waiter waiter;
+    private final Caller caller;
     private final HeldLease lease;
     private final AtomicBoolean decided = new AtomicBoolean();
     private final Disposable.Swap acknowledgement = Disposables.swap();
     private final Disposable.Swap loss = Disposables.swap();
 
-    ReplicatedGrant(Waiter waiter, HeldLease lease) {
-        this.waiter = waiter;
+    ReplicatedGrant(Caller caller, HeldLease lease) {
+        this.caller = caller;
         this.lease = lease;
     }
 
-    /** @param timeout what is left of the waiter's command timeout */
+    /** @param timeout what is left of the caller's command timeout */
     void await(Answer<?> answer, Duration timeout) {
-        waiter.grant = this;
-        if (waiter.isCancelled()) {
+        caller.grant = this;
+        if (caller.isCancelled()) {
             cancel();
             return;
         }
@@ -41,7 +41,7 @@ final class ReplicatedGrant {
         // A server that has the owner value has the whole grant, with its expiry and its fencing token.
         acknowledgement.update(lease.leases().replicaWait(lease.owned(), within)
                 .acrossReconnects(answer, Duration.ZERO, null)
-                .subscribe(this::answered, this::fail, null, waiter.context()));
+                .subscribe(this::answered, this::fail, null, caller.context()));
     }
 
     private void answered(OwnedReply reply) {
@@ -51,14 +51,14 @@ final class ReplicatedGrant {
         if (reply != OwnedReply.DONE) {
             refuse(lost(reply == OwnedReply.ABSENT ? LockLoss.DELETED : LockLoss.TAKEN_OVER));
         } else if (lease.acknowledge()) {
-            waiter.granted(lease);
+            caller.granted(lease);
         } else {
             refuse(lost(lease.loss().orElse(LockLoss.CLOSED)));
         }
     }
 
     private Throwable lost(LockLoss reason) {
-        return reason == LockLoss.CLOSED ? Unavailable.closed(waiter.key()) : Unavailable.unavailable(waiter.key(),
+        return reason == LockLoss.CLOSED ? Unavailable.closed(caller.key()) : Unavailable.unavailable(caller.key(),
                 "it was lost (" + reason + ") before the replicas acknowledged it", true);
     }
 
@@ -69,14 +69,14 @@ final class ReplicatedGrant {
     }
 
     private void refuse(Throwable failure) {
-        lease.releaseNow(waiter.context());
-        waiter.unavailable(Unavailable.unavailable(waiter.key(), failure));
+        lease.releaseNow(caller.context());
+        caller.unavailable(Unavailable.unavailable(caller.key(), failure));
     }
 
     void cancel() {
         if (decides()) {
-            lease.releaseNow(waiter.context());
-            waiter.abandoned();
+            lease.releaseNow(caller.context());
+            caller.abandoned();
         }
     }
 

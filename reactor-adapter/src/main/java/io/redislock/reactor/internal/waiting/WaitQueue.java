@@ -6,32 +6,17 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The waiters for one key, in the order in which they are served (rule 1), and what each waits for next. Not
- * thread-safe.
- *
- * <pre>
- *   add ----> AWAITING ---- busy ----> SCHEDULED or IDLE ---- due ----> AWAITING ...  ----> remove
- * </pre>
+ * The waiters for one key, in the order in which they are served (rule 1), and in the order in which their retries are
+ * due. Not thread-safe.
  */
 final class WaitQueue {
 
-    enum State {
-        /** Not in the queue yet, or no longer. */
-        OUTSIDE,
-        /** An attempt of its own is due, so the next answer counts for it. */
-        AWAITING,
-        /** Waits for its next retry. */
-        SCHEDULED,
-        /** Waits for the end of its wait, because its retries would send nothing and have no limit. */
-        IDLE
-    }
-
     /** Bounds the time of one script, and the releases after an attempt without an answer. */
     private static final int MOST_IN_ONE_ATTEMPT = 64;
-    private static final Comparator<Waiter> BY_TURN = (one, other) -> one.kind().rank() == other.kind().rank()
-            ? Long.compare(one.number, other.number) : other.kind().rank() - one.kind().rank();
+    private static final Comparator<Waiter> BY_TURN = (one, other) -> one.rank() == other.rank()
+            ? Long.compare(one.arrival, other.arrival) : other.rank() - one.rank();
     private static final Comparator<Waiter> BY_DUE_TIME = (one, other) -> one.dueNanos == other.dueNanos
-            ? Long.compare(one.number, other.number) : Long.compare(one.dueNanos, other.dueNanos);
+            ? Long.compare(one.arrival, other.arrival) : Long.compare(one.dueNanos, other.dueNanos);
 
     private final SortedWaiters line = new SortedWaiters(BY_TURN);
     private final SortedWaiters scheduled = new SortedWaiters(BY_DUE_TIME);
@@ -43,17 +28,17 @@ final class WaitQueue {
     /** To be followed by {@link #await}. */
     void add(Waiter waiter) {
         shortestTimeoutNanos = Math.min(shortestTimeoutNanos, waiter.timeoutNanos());
-        waiter.number = ++arrivals;
+        waiter.arrival = ++arrivals;
         line.add(waiter);
     }
 
     /** Returns whether the waiter was in the queue. */
     boolean remove(Waiter waiter) {
-        if (waiter.state == State.OUTSIDE) {
+        if (waiter.state == Waiter.State.OUTSIDE) {
             return false;
         }
         line.remove(waiter);
-        move(waiter, State.OUTSIDE, LockTable.NEVER);
+        move(waiter, Waiter.State.OUTSIDE, Moments.NEVER);
         return true;
     }
 
@@ -87,25 +72,25 @@ final class WaitQueue {
     }
 
     void await(Waiter waiter) {
-        move(waiter, State.AWAITING, waiter.startNanos() + waiter.timeoutNanos());
+        move(waiter, Waiter.State.AWAITING, waiter.startNanos() + waiter.timeoutNanos());
     }
 
     /** Uses up a retry. */
     void schedule(Waiter waiter, long now) {
-        move(waiter, State.SCHEDULED, waiter.nextDueNanos(now));
+        move(waiter, Waiter.State.SCHEDULED, waiter.takeRetry(now));
     }
 
     void idle(Waiter waiter) {
-        move(waiter, State.IDLE, waiter.endNanos());
+        move(waiter, Waiter.State.IDLE, waiter.endNanos());
     }
 
-    private void move(Waiter waiter, State state, long dueNanos) {
-        if (waiter.state != State.OUTSIDE) {
+    private void move(Waiter waiter, Waiter.State state, long dueNanos) {
+        if (waiter.state != Waiter.State.OUTSIDE) {
             (waiter.isAwaiting() ? awaiting : scheduled).remove(waiter);
         }
         waiter.state = state;
         waiter.dueNanos = dueNanos;
-        if (state != State.OUTSIDE) {
+        if (state != Waiter.State.OUTSIDE) {
             (waiter.isAwaiting() ? awaiting : scheduled).add(waiter);
         }
     }
@@ -113,7 +98,7 @@ final class WaitQueue {
     /** When the next retry is due, or a wait ends. */
     long nextDueNanos() {
         Waiter next = scheduled.first();
-        return next == null ? LockTable.NEVER : next.dueNanos;
+        return next == null ? Moments.NEVER : next.dueNanos;
     }
 
     /** A waiter for which that moment has come. */

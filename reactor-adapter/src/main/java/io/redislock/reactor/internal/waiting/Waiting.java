@@ -18,16 +18,15 @@ final class Waiting {
     private final Holders holders;
     private final Steps steps;
     private final WaitQueue waiters = new WaitQueue();
-    private final Asking asking = new Asking();
-    private final Pacing pacing;
-    /** Whether a retry since the last decision {@link Pacing#polls}. */
-    private boolean polled;
+    private final AttemptState attempts = new AttemptState();
+    private final Pacing pacing = new Pacing();
+    private final Rivals rivals;
 
     Waiting(LockEntry entry) {
         this.entry = entry;
         this.holders = entry.holders();
         this.steps = entry.steps();
-        this.pacing = new Pacing(entry);
+        this.rivals = new Rivals(entry);
     }
 
     WaitQueue waiters() {
@@ -38,8 +37,12 @@ final class Waiting {
         return pacing;
     }
 
+    Rivals rivals() {
+        return rivals;
+    }
+
     boolean isAsking() {
-        return asking.attempt() != null;
+        return attempts.attempt() != null;
     }
 
     void add(Waiter waiter, long now) {
@@ -50,8 +53,10 @@ final class Waiting {
     private void attemptDue(Waiter waiter, long now) {
         waiter.attemptDue(now);
         waiters.await(waiter);
-        asking.awaitedBy(waiter, now);
-        polled |= waiter != waiters.first() && pacing.polls(waiter, now);
+        attempts.awaitedBy(waiter, now);
+        if (waiter != waiters.first() && !entry.isWatched()) {
+            pacing.poll(waiter.options().retryDelay(), now);
+        }
     }
 
     // ---- the decision ---------------------------------------------------------------------------------------------
@@ -61,8 +66,8 @@ final class Waiting {
         for (Waiter due = waiters.due(now); due != null; due = waiters.due(now)) {
             attemptDue(due, now);
         }
-        for (Waiter waiter : asking.unanswered(waiters, now)) {
-            if (asking.wasCrowdedOut(waiter)) {
+        for (Waiter waiter : attempts.unanswered(waiters, now)) {
+            if (attempts.wasCrowdedOut(waiter)) {
                 busy(waiter, now);
             } else {
                 unavailable(waiter,
@@ -70,8 +75,8 @@ final class Waiting {
             }
         }
         long nextNanos = serveFirst(now);
-        polled = false;
-        return Math.min(nextNanos, Math.min(waiters.nextDueNanos(), asking.planCheck(waiters)));
+        pacing.eventHandled();
+        return Math.min(nextNanos, Math.min(waiters.nextDueNanos(), attempts.planCheck(waiters)));
     }
 
     /** Asks for the first waiter, or else tells all that await an answer that the key is busy. */
@@ -82,27 +87,27 @@ final class Waiting {
                 unavailable(first, Unavailable.CLOSED);
                 continue;
             }
-            long upkeepNanos = pacing.represent(first, now);
-            Attempt attempt = asking.attempt();
+            long upkeepNanos = rivals.follow(first, now);
+            Attempt attempt = attempts.attempt();
             if (first == null && attempt != null) {
                 steps.send(attempt::withdraw);
             }
             if (first == null || attempt != null) {
                 return upkeepNanos;
             }
-            boolean owed = asking.state() == Asking.State.OWED;
-            long askNanos = owed ? asking.owedNanos() : pacing.nextNanos(first, polled, now);
+            prepareAttempt(first, now);
+            long askNanos = nextAttemptNanos(first, now);
             if (askNanos <= now) {
                 ask(first, now);
                 return upkeepNanos;
             }
-            if (!owed && first.isAwaiting()) {
-                busy(first, now);
-                continue;
-            }
-            if (!owed) {
-                for (Waiter behind; (behind = waiters.awaitingBehindFirst(LockTable.NEVER)) != null;) {
-                    if (pacing.needsAnswer(behind, first, now)) {
+            if (!attempts.isOwed()) {
+                if (first.isAwaiting()) {
+                    busy(first, now);
+                    continue;
+                }
+                for (Waiter behind; (behind = waiters.awaitingBehindFirst(Moments.NEVER)) != null;) {
+                    if (needsAnswer(behind, first, now)) {
                         ask(first, now);
                         return upkeepNanos;
                     }
@@ -114,24 +119,57 @@ final class Waiting {
         }
     }
 
+    /** Joins the queue between processes, unless {@link #nextAttemptNanos} does not depend on it. */
+    private void prepareAttempt(Waiter first, long now) {
+        if (attempts.isOwed() || holders.keepOut(first) || !first.mayWait(now)) {
+            return;
+        }
+        if (pacing.isRetryDue(first)) {
+            // Forget the last busy answer, so that a retry delayed by the queue is sent when our turn comes.
+            pacing.mayBeFree();
+        }
+        rivals.queueIfNeeded(first, now);
+    }
+
+    /** An attempt needs a reason and a turn, except for a caller's final one. */
+    private long nextAttemptNanos(Waiter first, long now) {
+        if (attempts.isOwed()) {
+            return attempts.owedNanos();
+        }
+        if (holders.keepOut(first)) {
+            // A local holder tells us when it ends, so retries send nothing. But it may have lost the key without
+            // knowing: if changes go unreported, or if the report is still under way when a new caller arrives.
+            boolean inDoubt = pacing.isRetryDue(first) && (!entry.isWatched() || !first.hasWaited());
+            return inDoubt ? now : pacing.afterChangeNanos(now);
+        }
+        return !first.mayWait(now) ? now
+                : Math.max(pacing.nextNanos(first.sharing(), now), rivals.turnNanos(first, now));
+    }
+
+    /** A final attempt needs no turn, and a waiter ahead that may fit beside it is no evidence of a busy key. */
+    private boolean needsAnswer(Waiter behind, Waiter first, long now) {
+        return !behind.mayWait(now) && first.sharing().isShared() && behind.sharing().isShared()
+                && !pacing.isBusyFor(first.sharing()) && !holders.keepOut(first);
+    }
+
     private void ask(Waiter first, long now) {
         if (!first.isAwaiting()) {
             first.countAttempt(); // in addition to its schedule
         }
-        pacing.asked(first, now);
-        Attempt attempt = asking.begin(entry, first, waiters, now);
-        boolean contended = waiters.size() > 1 || entry.turn().place() != null;
-        steps.send(() -> first.send(attempt, contended));
+        pacing.asked(first.sharing(), holders.keepOut(first), now);
+        Attempt attempt = attempts.begin(entry, first, waiters, now);
+        boolean contended = waiters.size() > 1 || rivals.isQueued();
+        steps.send(() -> attempt.start(contended));
     }
 
     /** Whether the waiter's retries would send nothing, and need not be counted. */
     private boolean mayIdle(Waiter waiter) {
-        return waiter.retriesWithoutEnd() && entry.isWatched()
+        return waiter.options().maxRetries() == Long.MAX_VALUE && entry.isWatched()
                 && (waiter != waiters.first() || holders.keepOut(waiter));
     }
 
     void resumeSchedule(Waiter waiter, long now) {
-        if (waiter.state == WaitQueue.State.IDLE && !mayIdle(waiter)) {
+        if (waiter.state == Waiter.State.IDLE && !mayIdle(waiter)) {
             waiters.schedule(waiter, now);
         }
     }
@@ -139,29 +177,32 @@ final class Waiting {
     // ---- answers --------------------------------------------------------------------------------------------------
 
     void answered(Attempt attempt, Answer<AcquireReply> answer, long now) {
-        if (attempt != asking.attempt()) {
-            return; // its command was over before
+        if (attempt != attempts.attempt()) {
+            return; // a late answer: the attempt was given up, and its leases released
         }
         Waiter asked = attempt.waiter();
         AcquireReply reply = answer.reply();
         int granted = grant(attempt, answer);
         attempt.releaseUnused(granted, answer, steps);
         if (reply.acquired() && granted == 0) {
-            asking.owed(now, now); // a lease that is always over before its answer is no answer
+            attempts.owed(now, now); // the timeout runs on, in case every lease expires before its answer arrives
             return;
         }
-        asking.answered(now);
+        attempts.answered(now);
         if (reply.acquired()) {
-            Kind.Room room = asked.kind().roomAfter(reply);
-            pacing.acquired(asked, room, now);
-            settle(asked, room == Kind.Room.NONE, true, now);
+            Room room = Room.after(reply, asked.sharing());
+            rivals.acquired(asked, pacing.askedNanos(), room == Room.LEFT, now);
+            pacing.acquired();
+            settle(asked, room == Room.NONE, true, now);
         } else if (reply.detail() == AcquireReply.Detail.OTHER_KIND) {
             waiters.all().stream().filter(waiter -> waiter.sharing().isCompatibleWith(asked.sharing()))
                     .forEach(waiter -> end(waiter, waiter.otherKind()));
         } else {
-            pacing.busy(asked, reply, now);
-            if (asked.state != WaitQueue.State.OUTSIDE && !asked.isAwaiting()) {
-                asked.busy(true); // the attempt was an additional one, and its schedule goes on
+            rivals.busy(asked, reply, pacing, now);
+            pacing.busy(reply.holderRemaining(), asked.options().retryDelay(),
+                    asked.sharing().isShared() || rivals.waitsForReaders(), now);
+            if (asked.state != Waiter.State.OUTSIDE && !asked.isAwaiting()) {
+                asked.recordBusy(true); // the attempt was an additional one, and its schedule goes on
                 steps.then(asked::reportBusy);
             }
             // Without a remaining lease the key is free by now, as after a split vote: no reason to give up.
@@ -173,13 +214,13 @@ final class Waiting {
     private int grant(Attempt attempt, Answer<AcquireReply> answer) {
         Waiter asked = attempt.waiter();
         for (int index = 0; index < answer.reply().leases(); index++) {
-            Waiter waiter = asked.state == WaitQueue.State.OUTSIDE ? waiters.first() : asked;
+            Waiter waiter = asked.state == Waiter.State.OUTSIDE ? waiters.first() : asked;
             if (waiter == null || waiter.isRefused() || attempt.isOver()
                     || waiter != asked && !HeldLease.serves(asked.options(), waiter.options())) {
                 return index;
             }
             HeldLease lease = attempt.lease(index, waiter, answer);
-            holders.add(lease, waiter.kind(), steps);
+            holders.add(lease, steps);
             waiters.remove(waiter);
             steps.then(() -> attempt.deliver(lease, waiter, answer));
         }
@@ -195,10 +236,10 @@ final class Waiting {
      */
     private void settle(Waiter asked, boolean full, boolean lasting, long now) {
         for (Waiter first = waiters.first(); first != null; first = waiters.first()) {
-            boolean blocked = holders.keepOut(first) || full && first.kind().equals(asked.kind())
-                    && (lasting && pacing.speaksFor(first, asked) || !first.hasTimeToAskAgain(now));
+            boolean blocked = holders.keepOut(first) || full && first.sharing().equals(asked.sharing())
+                    && (lasting && pacing.isEvidenceFor(first) || !first.hasTimeToAskAgain(now));
             if (!first.isAwaiting() || !blocked) {
-                busyBehindFirst(blocked ? LockTable.NEVER : now, now);
+                busyBehindFirst(blocked ? Moments.NEVER : now, now);
                 return;
             }
             busy(first, now);
@@ -217,7 +258,7 @@ final class Waiting {
             end(waiter, waiter.otherKind()); // it joined before they had the key
             return;
         }
-        waiter.busy(waiter.mayWait(now));
+        waiter.recordBusy(waiter.mayWait(now));
         if (!waiter.mayWait(now)) {
             waiters.remove(waiter);
             HeldLease here = holders.keepOut(waiter) ? holders.oldest() : null;
@@ -240,21 +281,21 @@ final class Waiting {
     void failed(Attempt attempt, Throwable failure, long now) {
         Waiter asked = attempt.waiter();
         end(asked, Unavailable.unavailable(asked.key(), failure));
-        long byTheTimer = now + 1; // failures that come at once would nest, one for each waiter
+        long byTheTimer = now + 1; // not at once: immediate failures would recurse, once for each waiter
         if (!(failure instanceof StoreFailure store && store.isTimeout())) {
-            asking.refused(now, byTheTimer);
+            attempts.refused(now, byTheTimer);
             refuseOthers(asked, failure);
         } else if (store.outcomeUnknown()) {
-            asking.overdue();
+            attempts.overdue();
             steps.send(() -> attempt.observe(store));
             return;
         } else {
-            asking.owed(now, byTheTimer);
+            attempts.owed(now, byTheTimer);
         }
         steps.send(() -> attempt.cleanUpAfter(failure));
     }
 
-    /** Of an attempt for a fencing token, that alone may have been refused: waiters that want none go on. */
+    /** If a fenced attempt was refused, the fencing token may be the cause. Waiters that need none go on. */
     private void refuseOthers(Waiter asked, Throwable failure) {
         boolean onlyFenced = asked.options().isFenced() && failure instanceof StoreFailure store
                 && !store.outcomeUnknown();
@@ -264,14 +305,14 @@ final class Waiting {
 
     /** The command of an overdue attempt is over. */
     void over(Attempt attempt, long now) {
-        if (attempt == asking.attempt()) {
-            asking.owed(now, now);
+        if (attempt == attempts.attempt()) {
+            attempts.owed(now, now);
             steps.send(attempt::releaseAll);
         }
     }
 
     void unavailable(Waiter waiter, String reason) {
-        end(waiter, Unavailable.unavailable(waiter.key(), reason, asking.mayHaveAcquired(waiter)));
+        end(waiter, Unavailable.unavailable(waiter.key(), reason, attempts.mayHaveAcquired(waiter)));
     }
 
     void end(Waiter waiter, Throwable reason) {

@@ -1,4 +1,7 @@
-/** Decides which caller gets a lock next, and when Redis is asked. Makes leases, and knows no handle. */
+/**
+ * Decides which caller gets a lock next, and when Redis is asked. Makes leases, and knows no handle. Start with
+ * {@code LockEntry}, which receives the events of a key, and {@code Waiting}, which decides what follows from them.
+ */
 @NullMarked
 package io.redislock.reactor.internal.waiting;
 

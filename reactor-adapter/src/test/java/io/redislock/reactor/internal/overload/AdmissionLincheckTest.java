@@ -81,7 +81,7 @@ class AdmissionLincheckTest {
             private Slot slot;
 
             Call(boolean answeredAtOnce) {
-                super(Duration.ofSeconds(2), Duration.ZERO);
+                super(Duration.ofSeconds(2), 0);
                 this.answeredAtOnce = answeredAtOnce;
             }
 

@@ -250,7 +250,7 @@ class WindowTest {
         private Runnable afterAnswer = () -> { };
 
         Call() {
-            super(TIMEOUT, wait);
+            super(TIMEOUT, wait.toNanos());
         }
 
         @Override

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.waiting;
+package io.redislock.reactor.internal.queue;
 
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.store.LockStore;
@@ -10,14 +10,15 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReferenceArray;
 import org.jspecify.annotations.Nullable;
+import reactor.util.context.ContextView;
 
 /** What the queues of all keys share in this process: names, limits, and a short memory of keys that were just used. */
-final class ProcessQueues {
+public final class ProcessQueues {
 
     /** Follows the lock's key, so that ACL patterns cover it. Its random part keeps it apart from users' keys. */
     private static final String MARK = ":redislock-queue-7f3a9c51e2d84b60:";
-    /** The commands of a place bypass the window, so there is a bound. Further keys are waited for without order. */
-    private static final int MOST_PLACES = 1024;
+    /** The commands of a node bypass the window, so nodes are limited. Further keys are waited for without a queue. */
+    private static final int MOST_NODES = 1024;
     /** Precedes the rank in an id. Earlier releases write none, and take ids as they are. */
     private static final char RANK = '/';
     private static final int REMEMBERED = 1024;
@@ -29,10 +30,10 @@ final class ProcessQueues {
     private final Time time;
     private final String process;
     private final AtomicLong joins = new AtomicLong();
-    private final AtomicInteger places = new AtomicInteger();
+    private final AtomicInteger nodes = new AtomicInteger();
     private final AtomicReferenceArray<@Nullable Turn> recent = new AtomicReferenceArray<>(REMEMBERED);
 
-    ProcessQueues(LockStore store, Closing closing, Time time) {
+    public ProcessQueues(LockStore store, Closing closing, Time time) {
         this.store = store;
         this.closing = closing;
         this.withoutQueue = new Fallback(time, QueueStore.LIFE);
@@ -53,7 +54,7 @@ final class ProcessQueues {
     }
 
     /** The lock whose queue this key belongs to; {@code null} if there is none. */
-    static @Nullable String lockOf(String queueKey) {
+    public static @Nullable String lockOf(String queueKey) {
         int end = queueKey.lastIndexOf(MARK);
         return end < 0 ? null : queueKey.substring(0, end);
     }
@@ -68,43 +69,47 @@ final class ProcessQueues {
         }
     }
 
-    /** Whether a place need not wait for the one ahead of it. */
+    /** Whether a node need not wait for the one ahead of it. */
     static boolean outranks(String id, String ahead) {
         return rankOf(ahead) > 0 && rankOf(id) > rankOf(ahead);
     }
 
-    boolean isAvailable(String key) {
+    public boolean isAvailable(String key) {
         return storeOf(key) != null;
     }
 
     private @Nullable QueueStore storeOf(String key) {
-        return withoutQueue.isOn() || places.get() >= MOST_PLACES ? null : store.queue(key);
+        return withoutQueue.isOn() || nodes.get() >= MOST_NODES ? null : store.queue(key);
     }
 
-    /** A place that has not joined yet, and that counts until {@link #left}; {@code null} without a queue. */
-    @Nullable Place newPlace(Waiter waiter, Runnable onRival, Runnable onChange) {
-        String key = waiter.key().onTheWire();
+    /**
+     * A node that has not joined yet; {@code null} when there is no queue. Closing waits until it has left.
+     *
+     * @param rank a node passes a predecessor with a lower positive rank
+     * @param context what its commands see
+     * @param onChange called when its state has changed
+     */
+    public @Nullable QueueNode newNode(String key, int rank, ContextView context, Turn turn, Runnable onChange) {
         QueueStore queue = storeOf(key);
         if (queue == null) {
             return null;
         }
-        places.incrementAndGet();
-        String id = process + joins.incrementAndGet() + RANK + waiter.kind().rank();
-        return new Place(this, queue.in(waiter.context()), key, id, onRival, onChange, closing.delayClose());
+        nodes.incrementAndGet();
+        String id = process + joins.incrementAndGet() + RANK + rank;
+        return new QueueNode(this, queue.in(context), key, id, turn::metRival, onChange, closing.delayClose());
     }
 
-    void left(Closing.Pending place) {
-        places.decrementAndGet();
-        place.done();
+    void left(Closing.Pending node) {
+        nodes.decrementAndGet();
+        node.done();
     }
 
-    /** Renews the tail to find out, because Redis would track a read of the absent key for ever. */
-    void ifQueueExists(Waiter waiter, Runnable then) {
-        String key = waiter.key().onTheWire();
+    /** Tells the turn if the key has a queue. Renews the tail, because Redis would track a read of an absent key. */
+    public void probe(String key, ContextView context, Turn turn) {
         QueueStore queue = storeOf(key);
         if (queue != null) {
-            queue.in(waiter.context()).keep(tail(key)).filter(exists -> exists)
-                    .subscribe(exists -> then.run(), this::failed);
+            queue.in(context).keep(tail(key)).filter(exists -> exists)
+                    .subscribe(exists -> turn.foundQueue(), this::failed);
         }
     }
 
@@ -112,7 +117,7 @@ final class ProcessQueues {
         return !id.startsWith(process);
     }
 
-    /** The server has accepted the commands for a place. */
+    /** The server has accepted the commands of a node. */
     void joined() {
         withoutQueue.succeeded();
     }
@@ -122,13 +127,15 @@ final class ProcessQueues {
         LOG.debug("Processes wait for locks without a queue for now: {}", failure.getMessage());
     }
 
-    /** The turn of a key that was in use a moment ago, or a new one. Keys that collide only cost order. */
-    Turn recall(String key, long nowNanos) {
+    /** The turn of a key that was in use a moment ago, or a new one. A collision of two keys only upsets the order. */
+    public Turn recall(String key, long nowNanos) {
         Turn last = recent.getAndSet(Math.floorMod(key.hashCode(), REMEMBERED), null);
-        return last != null && last.continues(key, nowNanos) ? last : new Turn(key, nowNanos);
+        return last != null && last.isRecentTurnOf(key, nowNanos) ? last : new Turn(key, nowNanos);
     }
 
-    void remember(String key, Turn turn) {
+    /** This process no longer holds or wants the key. */
+    public void remember(String key, Turn turn, long nowNanos) {
+        turn.useEnded(nowNanos);
         recent.set(Math.floorMod(key.hashCode(), REMEMBERED), turn);
     }
 }

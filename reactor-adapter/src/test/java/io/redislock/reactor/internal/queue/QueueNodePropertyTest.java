@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.waiting;
+package io.redislock.reactor.internal.queue;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -21,12 +21,12 @@ import reactor.core.publisher.Mono;
 import reactor.test.scheduler.VirtualTimeScheduler;
 import reactor.util.context.ContextView;
 
-/** Places that join and leave at random, on keys in memory whose replies and notifications come late. */
-class PlacePropertyTest implements QueueStore {
+/** Nodes that join and leave at random, on keys in memory whose replies and notifications come late. */
+class QueueNodePropertyTest implements QueueStore {
 
     private final Map<String, String> keys = new HashMap<>();
     private final List<Runnable> underWay = new ArrayList<>();
-    private final List<Place> waiting = new ArrayList<>();
+    private final List<QueueNode> waiting = new ArrayList<>();
     private final VirtualTimeScheduler time = VirtualTime.install();
 
     @AfterEach
@@ -43,21 +43,22 @@ class PlacePropertyTest implements QueueStore {
         for (int step = 0; step < 20_000; step++) {
             int event = random.nextInt(12);
             if (event == 0 && waiting.size() < 8) {
-                Place place = new Place(queues, this, "k", "p" + step, () -> { }, () -> { }, closing.delayClose());
-                waiting.add(place);
-                place.join();
+                QueueNode node = new QueueNode(queues, this, "k", "p" + step, () -> { }, () -> { },
+                        closing.delayClose());
+                waiting.add(node);
+                node.join();
             } else if (event == 1 && !waiting.isEmpty()) {
                 waiting.remove(random.nextInt(waiting.size())).leave();
             } else if (!underWay.isEmpty()) {
                 underWay.remove(random.nextInt(underWay.size())).run();
             }
 
-            assertThat(waiting.stream().skip(1)).noneMatch(place -> place.state() == Place.State.FIRST);
+            assertThat(waiting.stream().skip(1)).noneMatch(node -> node.state() == QueueNode.State.FIRST);
             if (step % 100 == 0) {
                 deliverAll();
                 time.advanceTimeBy(Duration.ofMillis(100));
                 deliverAll();
-                assertThat(waiting.stream().limit(1)).allMatch(place -> place.state() == Place.State.FIRST);
+                assertThat(waiting.stream().limit(1)).allMatch(node -> node.state() == QueueNode.State.FIRST);
             }
         }
     }
@@ -75,7 +76,7 @@ class PlacePropertyTest implements QueueStore {
 
     @Override
     public Mono<Answer<Optional<String>>> swap(String key, String value) {
-        underWay.add(() -> waiting.forEach(Place::changed));
+        underWay.add(() -> waiting.forEach(QueueNode::changed));
         return late(keys.put(key, value));
     }
 

@@ -16,9 +16,9 @@ import org.jspecify.annotations.Nullable;
  *                          OWED <------------- over -------+
  * </pre>
  */
-final class Asking {
+final class AttemptState {
 
-    enum State {
+    private enum State {
         IDLE,
         /** The command waits for admission or was sent. Its timeout is that of the waiter it was made for. */
         IN_FLIGHT,
@@ -28,7 +28,7 @@ final class Asking {
         OWED
     }
 
-    /** Timeouts are checked in such parts of the shortest, so that many waiters cost little. None is late. */
+    /** A timeout may end early by one such part of it, and never late, so that one pass ends many timeouts. */
     private static final int PARTS = 100;
 
     private State state = State.IDLE;
@@ -36,12 +36,12 @@ final class Asking {
     /** Since when Redis owes an answer, unless the state is IDLE. */
     private long silentSinceNanos;
     /** No timeout ends before this. */
-    private long checkNanos = LockTable.NEVER;
+    private long checkNanos = Moments.NEVER;
     private long owedNanos;
     private long answeredNanos;
 
-    State state() {
-        return state;
+    boolean isOwed() {
+        return state == State.OWED;
     }
 
     /** Present while IN_FLIGHT or OVERDUE. */
@@ -59,7 +59,7 @@ final class Asking {
             silentSinceNanos = now;
             checkNanos = Math.min(checkNanos, now + waiters.shortestTimeoutNanos());
         }
-        long leftNanos = Math.max(Pacing.PTTL_NANOS, first.unansweredNanos(silentSinceNanos) - now);
+        long leftNanos = Math.max(Moments.PTTL_NANOS, first.timesOutNanos(silentSinceNanos) - now);
         state = State.IN_FLIGHT;
         attempt = new Attempt(entry, first, waiters.servedWith(first), Duration.ofNanos(leftNanos), now);
         return attempt;
@@ -92,21 +92,21 @@ final class Asking {
         owedNanos = againAtNanos;
     }
 
-    /** Time that the attempt spends in this process, while Redis answers others promptly, is not silence. */
+    /** Time that the attempt queues in this process, while Redis answers others promptly, is not counted as silence. */
     private long silentSince(long now) {
         return silentSinceNanos + (attempt == null ? 0 : attempt.localDelayNanos(now));
     }
 
     void awaitedBy(Waiter waiter, long now) {
-        checkNanos = Math.min(checkNanos, waiter.unansweredNanos(now));
+        checkNanos = Math.min(checkNanos, waiter.timesOutNanos(now));
     }
 
     /** When {@link #unanswered} is due next. To be called at the end of each decision. */
     long planCheck(WaitQueue waiters) {
         if (state == State.IDLE) {
-            checkNanos = LockTable.NEVER;
+            checkNanos = Moments.NEVER;
         }
-        return waiters.size() == 1 && failsWithItsCommand(waiters.first()) ? LockTable.NEVER : checkNanos;
+        return waiters.size() == 1 && failsWithItsCommand(waiters.first()) ? Moments.NEVER : checkNanos;
     }
 
     /** The waiters whose command timeout is over, or would be before the next check. */
@@ -116,9 +116,9 @@ final class Asking {
         }
         List<Waiter> unanswered = new ArrayList<>();
         long sinceNanos = silentSince(now);
-        checkNanos = LockTable.NEVER;
+        checkNanos = Moments.NEVER;
         for (Waiter waiter : waiters.all()) {
-            long limitNanos = waiter.unansweredNanos(sinceNanos);
+            long limitNanos = waiter.timesOutNanos(sinceNanos);
             if (now >= limitNanos - waiter.timeoutNanos() / PARTS && !failsWithItsCommand(waiter)) {
                 unanswered.add(waiter);
             } else {
@@ -128,11 +128,12 @@ final class Asking {
         return unanswered;
     }
 
-    /** Whether the waiter's time went on answers for those ahead of it, rather than on silence. */
+    /** Whether the waiter timed out although Redis kept answering, for those ahead of it. Then the key is busy. */
     boolean wasCrowdedOut(Waiter unanswered) {
         return state == State.IN_FLIGHT && !unanswered.hasTimeToAskAgain(answeredNanos);
     }
 
+    /** The command in flight has the timeout of its own waiter, who therefore needs no check here. */
     private boolean failsWithItsCommand(@Nullable Waiter waiter) {
         return state == State.IN_FLIGHT && attempt != null && attempt.waiter() == waiter;
     }

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.waiting;
+package io.redislock.reactor.internal.queue;
 
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.store.QueueStore;
@@ -10,8 +10,8 @@ import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 
 /**
- * The place of this process in the queue for one key: a CLH queue, in which each waits for its predecessor only. It is
- * advisory. Whatever goes wrong makes this process first, which costs order and never exclusion.
+ * The node of this process in the queue for one key. It is a CLH queue: each process watches only its predecessor. The
+ * queue is advisory. Any failure makes this process first, which can upset the order but never mutual exclusion.
  *
  * <pre>
  *   tail                the id of the last to join
@@ -21,18 +21,25 @@ import reactor.core.publisher.Mono;
  *   no node             its process is dead: its successor is first
  * </pre>
  *
- * <p>Redis tracks the read of an absent key for ever. So a node that has passed is not deleted, and one that was found
- * absent is written. Commands and callbacks run outside the monitor.
+ * <p>Client tracking remembers a key that was read until it changes, which for an absent key is never. So a node that
+ * has passed is left to expire rather than deleted, and one that was found absent is written. Commands and callbacks
+ * run outside the monitor.
  */
-final class Place {
+public final class QueueNode {
 
-    enum State { JOINING, BEHIND, FIRST }
+    public enum State { JOINING, BEHIND, FIRST }
 
     private static final String WAITING = QueueStore.WAITING;
     private static final String PASSED = "passed";
-    /** Redis reports an expiry late. Longer than a renewal, and twice this is just longer than a node lives. */
+    /**
+     * Redis reports expiries late, so a silent predecessor is read again after this time. A live one has renewed its
+     * node before that, and the second reread comes just after a dead one's node has expired.
+     */
     private static final Duration REREAD = QueueStore.RENEWAL.multipliedBy(5).dividedBy(4);
-    /** Within one renewal. A server whose tracking table overflows reports a change after every read. */
+    /**
+     * After this many reads that find the predecessor still waiting, within one renewal, notifications are ignored and
+     * the node is polled. A server whose tracking table overflows reports a change after every read.
+     */
     private static final int PROMPT_READS = 10;
     private static final Duration PACED_READ = QueueStore.RENEWAL.dividedBy(PROMPT_READS);
     private static final int MOST_HOPS = 256;
@@ -59,10 +66,10 @@ final class Place {
     private int hops;
 
     /**
-     * @param onRival called when another process was the last to join, even if this place is left by then
+     * @param onRival called when another process was the last to join, even if this node has left by then
      * @param onChange called when the state has changed
      */
-    Place(ProcessQueues queues, QueueStore store, String key, String id, Runnable onRival, Runnable onChange,
+    QueueNode(ProcessQueues queues, QueueStore store, String key, String id, Runnable onRival, Runnable onChange,
             Closing.Pending pending) {
         this.pending = pending;
         this.onRival = onRival;
@@ -73,16 +80,16 @@ final class Place {
         this.onChange = onChange;
     }
 
-    State state() {
+    public State state() {
         return state;
     }
 
-    /** The {@link Kind#rank} of the waiter for which it was taken. */
-    int rank() {
+    /** The rank with which it joined: see {@link ProcessQueues#newNode}. */
+    public int rank() {
         return ProcessQueues.rankOf(id);
     }
 
-    void join() {
+    public void join() {
         // A copy that was sent again may find this process or its successor, which would make a cycle.
         Mono.zipDelayError(store.swap(ProcessQueues.node(key, id), WAITING), store.swap(ProcessQueues.tail(key), id))
                 .map(both -> both.getT2().reply().filter(last -> !both.getT2().resent()))
@@ -107,7 +114,7 @@ final class Place {
             vacate(last);
             return;
         }
-        schedule(upkeep, this::keep, QueueStore.RENEWAL);
+        upkeep.update(queues.time().schedule(this::keep, QueueStore.RENEWAL));
         if (last == null) {
             become(State.FIRST);
         } else {
@@ -119,13 +126,13 @@ final class Place {
         synchronized (this) {
             fruitlessReads = 0;
         }
-        schedule(upkeep, this::keep, QueueStore.RENEWAL);
+        upkeep.update(queues.time().schedule(this::keep, QueueStore.RENEWAL));
         Mono.whenDelayError(store.keep(ProcessQueues.node(key, id)), store.keep(ProcessQueues.tail(key)))
                 .subscribe(null, this::failed);
     }
 
     /** The predecessor's node has changed, or may have. */
-    void changed() {
+    public void changed() {
         synchronized (this) {
             if (fruitlessReads >= PROMPT_READS) {
                 return; // it is polled
@@ -165,7 +172,8 @@ final class Place {
             first = predecessor == null || node.equals(PASSED) || node.equals(id) || hops > MOST_HOPS;
             again = !waits || changedMeanwhile && fruitlessReads < PROMPT_READS;
             if (waits) {
-                schedule(reread, this::read, ++fruitlessReads < PROMPT_READS ? REREAD : PACED_READ);
+                fruitlessReads++;
+                reread.update(queues.time().schedule(this::read, fruitlessReads < PROMPT_READS ? REREAD : PACED_READ));
             } else {
                 predecessor = first ? null : node;
             }
@@ -197,13 +205,13 @@ final class Place {
     }
 
     /** Lets the successor move up. To be called once. */
-    void leave() {
+    public void leave() {
         String ahead;
         synchronized (this) {
             left = true;
             ahead = predecessor;
             if (!joined) {
-                return; // when the predecessor is known
+                return; // joined() vacates the node, once the predecessor is known
             }
         }
         vacate(ahead);
@@ -213,14 +221,10 @@ final class Place {
         upkeep.dispose();
         reread.dispose();
         // The tail must not name a node that expires while others wait: the next to join would be first.
-        // Without rivals it goes, or this process would keep finding its own queue.
+        // Without rivals the tail is deleted, or the probes of this process would keep finding its own queue.
         Mono.whenDelayError(store.announce(ProcessQueues.node(key, id), ahead == null ? PASSED : ahead),
                         ahead != null || alone ? store.replace(ProcessQueues.tail(key), id, ahead) : Mono.empty())
                 .doOnTerminate(() -> queues.left(pending))
                 .subscribe(null, queues::failed);
-    }
-
-    private void schedule(Disposable.Swap timer, Runnable task, Duration in) {
-        timer.update(queues.time().delay(in).subscribe(tick -> task.run(), shutDown -> { }));
     }
 }

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.waiting;
+package io.redislock.reactor.internal.queue;
 
 import io.redislock.reactor.internal.store.QueueStore;
 

@@ -1,0 +1,178 @@
+package io.redislock.reactor.internal.waiting;
+
+import io.redislock.internal.protocol.AcquireReply;
+import io.redislock.reactor.internal.queue.ProcessQueues;
+import io.redislock.reactor.internal.queue.QueueNode;
+import io.redislock.reactor.internal.queue.Turn;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What other processes see of the waiters for one key: a {@link QueueNode} in their queue, and a {@link WriterMark}
+ * among the readers. Both stand for the first waiter. The key's {@link Turn} decides when a node is needed. Guarded by
+ * the key's {@link LockEntry}.
+ */
+final class Rivals {
+
+    /** See {@link #lostRace}. */
+    private static final int MOST_LOST_RACES = 4;
+
+    private final LockEntry entry;
+    private @Nullable QueueNode node;
+    private @Nullable QueueNode secondNode;
+    private int lostRaces;
+    private long losingSinceNanos;
+    /** Present since a writer has met readers. */
+    private @Nullable WriterMark mark;
+
+    Rivals(LockEntry entry) {
+        this.entry = entry;
+    }
+
+    boolean isQueued() {
+        return node != null;
+    }
+
+    boolean waitsForReaders() {
+        return mark != null;
+    }
+
+    /** From when the rivals let this process ask; {@link Moments#NEVER} until it moves up in the queue. */
+    long turnNanos(Waiter first, long now) {
+        if (isFirst() || !mustQueue(first, now)) {
+            return entry.turn().pauseEndNanos();
+        }
+        // A queue that does not answer must not hold up the first waiter's retries. A poll by another waiter does
+        // not count: a caller that loops comes back while its process is joining, and would always jump the queue.
+        return first.isAwaiting() && first.hasRetried() && !is(QueueNode.State.BEHIND) ? now : Moments.NEVER;
+    }
+
+    /** Candidates always queue. Otherwise a former leader would retake the key before noticing the standbys. */
+    private boolean mustQueue(Waiter first, long now) {
+        return first.isCandidate() || entry.turn().mustQueue(first.sharing(), first.startNanos(), now);
+    }
+
+    /** Where the server cannot keep a queue, every process is first. */
+    private boolean isFirst() {
+        return node == null || is(QueueNode.State.FIRST);
+    }
+
+    private boolean is(QueueNode.State state) {
+        return node != null && node.state() == state;
+    }
+
+    void queueIfNeeded(Waiter first, long now) {
+        if (node == null && mustQueue(first, now)) {
+            node = join(first);
+        }
+    }
+
+    private @Nullable QueueNode join(Waiter first) {
+        QueueNode joining = entry.environment().queues()
+                .newNode(first.key().onTheWire(), first.rank(), first.context(), entry.turn(), entry::decideAgain);
+        if (joining != null) {
+            entry.steps().send(joining::join);
+        }
+        return joining;
+    }
+
+    /** Brings the node and the mark in line with the first waiter. Returns when that is due again. */
+    long follow(@Nullable Waiter first, long now) {
+        followWithMark(first, now); // before leaving the queue, or the mark that is removed could be the successor's
+        Turn turn = entry.turn();
+        if (first == null || node != null && node.rank() != first.rank()) {
+            leave();
+        } else if (node == null && first.mayWait(now) && turn.isProbeDue(first.sharing(), now)) {
+            turn.probed(now);
+            ProcessQueues queues = entry.environment().queues();
+            entry.steps().send(() -> queues.probe(first.key().onTheWire(), first.context(), turn));
+        }
+        return mark == null ? Moments.NEVER : mark.renewalNanos();
+    }
+
+    /** A key has room for one mark, so only the first process in the queue sets it. */
+    private void followWithMark(@Nullable Waiter first, long now) {
+        if (first == null || first.sharing().isShared()) {
+            if (mark != null) {
+                mark.remove();
+                mark = null;
+            }
+            return;
+        }
+        if (entry.holders().areReaders()) {
+            metReaders(first);
+        }
+        if (mark != null && (mark.isSet() || first.hasWaited())) {
+            node = node == null ? join(first) : node;
+            if (isFirst()) {
+                mark.keepSet(now);
+            } else {
+                mark.remove();
+            }
+        }
+    }
+
+    private void metReaders(Waiter writer) {
+        if (mark == null) {
+            mark = new WriterMark(entry.environment(), writer, entry.steps(), entry::changed);
+        }
+    }
+
+    void acquired(Waiter asked, long askedNanos, boolean roomLeft, long now) {
+        if (!asked.sharing().isShared()) {
+            mark = null; // the lease has replaced it
+        }
+        entry.turn().acquired(isQueued(), askedNanos, roomLeft, now);
+        leave();
+    }
+
+    /** @param pacing tells how the attempt came about */
+    void busy(Waiter asked, AcquireReply reply, Pacing pacing, long now) {
+        if (reply.detail() == AcquireReply.Detail.READERS) {
+            metReaders(asked);
+        } else if (!asked.sharing().isShared() && mark != null && !mark.wasSetAfter(pacing.askedNanos())) {
+            mark = null; // another writer's lease has replaced it
+        }
+        if (!pacing.askedWhileHeldHere()) {
+            entry.turn().heldElsewhere();
+        }
+        if (pacing.askedAfterChange() && is(QueueNode.State.FIRST)) {
+            lostRace(asked, now);
+        }
+    }
+
+    /**
+     * This process heads the queue and the key has changed, yet it is held elsewhere. If that keeps happening after the
+     * rivals have had time to probe, they may no longer be behind this process: its node has expired, or its successor
+     * has died. So it joins again at the back. It keeps the first node, because a holder's renewals look the same.
+     */
+    private void lostRace(Waiter first, long now) {
+        if (lostRaces++ == 0) {
+            losingSinceNanos = now;
+        }
+        if (lostRaces >= MOST_LOST_RACES && now - losingSinceNanos > Turn.MEMORY_NANOS) {
+            replaceSecondNode(join(first));
+        }
+    }
+
+    private void replaceSecondNode(@Nullable QueueNode next) {
+        if (secondNode != null) {
+            entry.steps().send(secondNode::leave);
+        }
+        secondNode = next;
+        lostRaces = 0;
+    }
+
+    void queueChanged() {
+        if (node != null) {
+            entry.steps().send(node::changed);
+        }
+    }
+
+    void leave() {
+        replaceSecondNode(null);
+        if (node != null) {
+            entry.steps().send(node::leave);
+            node = null;
+        }
+    }
+}
