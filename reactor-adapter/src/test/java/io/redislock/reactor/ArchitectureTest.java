@@ -14,10 +14,12 @@ import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
 import io.redislock.LockOptions;
+import io.redislock.testsupport.ClassCycles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
@@ -51,7 +53,8 @@ class ArchitectureTest {
     @ParameterizedTest
     @CsvSource({
         "inspection,         waiting holding work overload store operator time",
-        "waiting,            holding work overload store operator time",
+        "waiting,            queue holding work overload store operator time",
+        "queue,              holding store time",
         "holding,            work overload store operator time",
         "lettuce,            lettuce.replicas lettuce.connection lettuce.pubsub lettuce.command overload store time",
         "lettuce.replicas,   lettuce.connection lettuce.loop lettuce.command store operator time",
@@ -78,6 +81,18 @@ class ArchitectureTest {
     @Test
     void internalPackagesFormNoCycle() {
         slices().matching(INTERNAL + "(**)").should().beFreeOfCycles().check(MAIN);
+    }
+
+    /** Each exception names a member of a larger cycle and its size, which may only fall. */
+    @Test
+    void noCycleHasMoreThanSixClasses() {
+        Map<String, Integer> exceptions = Map.of(
+                INTERNAL + "lettuce.connection.PrimaryConnection", 11,
+                INTERNAL + "work.WorkScope", 7,
+                ReactiveRedisLocks.class.getName(), 12);
+
+        assertThat(ClassCycles.ofThisModule()).allSatisfy(cycle -> assertThat(cycle).hasSizeLessThanOrEqualTo(
+                cycle.stream().mapToInt(type -> exceptions.getOrDefault(type, 6)).max().orElseThrow()));
     }
 
     @Test

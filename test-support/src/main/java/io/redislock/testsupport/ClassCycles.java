@@ -29,13 +29,14 @@ public final class ClassCycles {
     public static List<Set<String>> ofThisModule() {
         StringWriter output = new StringWriter();
         PrintWriter writer = new PrintWriter(output);
-        if (ToolProvider.findFirst("jdeps").orElseThrow().run(writer, writer, "-v", "-filter:none",
-                "target/classes") != 0) {
-            throw new IllegalStateException("jdeps failed: " + output);
-        }
+        int status = ToolProvider.findFirst("jdeps").orElseThrow()
+                .run(writer, writer, "-v", "-filter:none", "target/classes");
         Map<String, Set<String>> uses = new HashMap<>();
         for (Matcher line = DEPENDENCY.matcher(output.toString()); line.find();) {
             uses.computeIfAbsent(line.group(1), type -> new HashSet<>()).add(line.group(2));
+        }
+        if (status != 0 || uses.isEmpty()) {
+            throw new IllegalStateException("jdeps found no dependencies: " + output);
         }
         Map<String, Set<String>> reaches = new HashMap<>();
         uses.keySet().forEach(type -> reaches.put(type, reachable(type, uses)));
