@@ -14,7 +14,7 @@ import java.util.TreeMap;
 /** A call, or one term of a candidate, as the application has seen it. What has not happened is at {@code NEVER}. */
 final class Call {
 
-    enum Form { WITH_LOCK, WITH_LOCK_MANY, CALLABLE, ACQUIRE, WITH_LOCKS, LEADER, TAKE }
+    enum Form { WITH_LOCK, WITH_LOCK_MANY, CALLABLE, ACQUIRE, WITH_LOCKS, LEADER, TAKE, FLIGHT }
 
     final Instance instance;
     final Form form;
@@ -41,6 +41,11 @@ final class Call {
     boolean cutOff;
     /** Until when an extension has promised the lock. */
     long extendedUntil;
+    /** When a lookup of a flight's caller first missed. */
+    long missed = NEVER;
+    boolean workFailed;
+    /** The call that has computed what a flight's caller got. */
+    Call value;
     Throwable error;
     Map<String, RedisLock> locks = Map.of();
 

@@ -7,6 +7,7 @@ import io.redislock.LockOptions;
 import io.redislock.simulation.Call.Form;
 import io.redislock.simulation.Scenario.Feature;
 import io.redislock.simulation.Scenario.Shape;
+import java.time.Duration;
 import java.util.List;
 import java.util.stream.IntStream;
 
@@ -51,6 +52,12 @@ record CallDice(Scenario scenario, Dice dice) {
 
     Call call(Instance instance, String key, Call outer) {
         return new Call(instance, form(), List.of(key), options(key), outer);
+    }
+
+    /** Without a minimum hold, which would keep the key after grants that compute nothing, and so are not recorded. */
+    Call flight(Instance instance) {
+        String key = Cache.KEYS + dice.nextInt(2);
+        return new Call(instance, Form.FLIGHT, List.of(key), options(key).holdAtLeast(Duration.ZERO), null);
     }
 
     private Form form() {

@@ -69,7 +69,10 @@ record CallRules(Scenario scenario, History history) {
             justified = !calm || scenario.has(Feature.MAX_PENDING)
                     || call.ended >= call.instance.closing + (isNestedInWork(call) ? call.instance.drain : 0);
         } else if (call.error instanceof LockLostException) {
-            justified = !calm || call.cutOff || mayBeOver(call, call.ended);
+            justified = !calm || mayHaveLost(call, call.ended) || call.form == Form.FLIGHT
+                    && history.callsByKey.get(call.key()).stream().anyMatch(other -> other.instance == call.instance
+                            && other.granted <= call.ended && other.allWorkEnded() + margin() >= call.began
+                            && mayHaveLost(other, call.ended));
         } else if (call.error instanceof IllegalStateException) {
             justified = call.key().startsWith(CallDice.CLASHING)
                     || call.keys.stream().anyMatch(key -> call.enclosing(key) != null);
@@ -79,6 +82,10 @@ record CallRules(Scenario scenario, History history) {
         if (!justified) {
             history.violate(Rule.NO_NEEDLESS_ERROR, call.ended, call, "fails with " + call.error);
         }
+    }
+
+    private boolean mayHaveLost(Call call, long at) {
+        return call.cutOff || mayBeOver(call, at);
     }
 
     private void checkStops(Call call) {
@@ -125,7 +132,8 @@ record CallRules(Scenario scenario, History history) {
     private void checkCutOff(Call call) {
         long at = call.workEnded;
         boolean draining = at >= call.instance.closing;
-        boolean finishes = call.options.isFinishOnCancel() && call.form != Form.ACQUIRE && call.form != Form.LEADER;
+        boolean finishes = call.form == Form.FLIGHT
+                || call.options.isFinishOnCancel() && call.form != Form.ACQUIRE && call.form != Form.LEADER;
         if (mayBeOver(call, at) || call.cancelled <= at && !finishes) {
             return;
         }

@@ -62,6 +62,7 @@ final class Caller {
                     lock -> recorded(call, Map.of(key, lock), Mono.empty()).subscribe());
             case ACQUIRE -> Mono.usingWhen(locks.acquireOrFail(key, call.options),
                     lock -> Mono.firstWithSignal(work.apply(lock), lock.lost().then()), RedisLock::release);
+            case FLIGHT -> world.cache.get(call, this, dice, work);
             case TAKE -> {
                 long pause = dice.between(2 * MILLI, 100 * MILLI);
                 yield Mono.defer(() -> poll(call, pause)).repeat().next();
@@ -109,7 +110,8 @@ final class Caller {
 
     /** To be called when the lock is granted. */
     Mono<Void> recorded(Call call, Map<String, RedisLock> locks, Mono<Void> work) {
-        if (call.wasGranted() || call.ended != NEVER) {
+        // A flight goes on with the function of a first caller that has given up.
+        if (call.wasGranted() || call.ended != NEVER && call.form != Form.FLIGHT) {
             history.violate(Rule.ENDS_IN_TIME, world.loop.now(), call, "has a second outcome");
         }
         call.locks = locks;

@@ -38,8 +38,8 @@ final class Dice extends Random {
         return Duration.ofMillis(between(least, most));
     }
 
-    <E extends Enum<E>> Set<E> subset(Class<E> type, int oneIn) {
-        Set<E> chosen = EnumSet.allOf(type);
+    <E extends Enum<E>> Set<E> subset(EnumSet<E> all, int oneIn) {
+        Set<E> chosen = all.clone();
         chosen.removeIf(any -> !oneIn(oneIn));
         return chosen;
     }

@@ -32,7 +32,9 @@ record Scenario(Shape shape, Set<Feature> features, Set<Fault> faults, int insta
         READERS, PERMITS, UNEQUAL_LIMITS, CLASHING_KINDS, SEVERAL_KEYS, FRESH_KEYS, NESTING, LEADERS, OTHER_FORMS,
         CANCELS, FINISH_ON_CANCEL, FAILING_WORK, LONG_WORK, EXTENDING, SHORT_WAITS, BACKOFFS, EXPIRIES, MAX_HOLD,
         NO_RENEWAL, HOLD_AT_LEAST, FENCED, REPLICAS, CLOSING, SCHEDULER, PUB_SUB,
-        MAX_PENDING, SURGE, NO_TRACKING, UNQUEUED, POLLING, REDLOCK
+        MAX_PENDING, SURGE, NO_TRACKING, UNQUEUED, POLLING, REDLOCK,
+        /** Not drawn with the others: see {@link #withFlights}. */
+        FLIGHTS
     }
 
     /** These suspend some rules or take long. */
@@ -45,7 +47,7 @@ record Scenario(Shape shape, Set<Feature> features, Set<Fault> faults, int insta
             return new Scenario(shape, featuresOf(shape), Set.of(), instances, 4 * SECOND,
                     dice.between(MILLI / 10, 2 * MILLI), dice.between(2 * MILLI, 20 * MILLI), Duration.ofSeconds(30));
         }
-        Set<Feature> features = dice.subset(Feature.class, dice.nextInt(2, 6));
+        Set<Feature> features = dice.subset(EnumSet.complementOf(EnumSet.of(Feature.FLIGHTS)), dice.nextInt(2, 6));
         features.removeIf(feature -> RARE.contains(feature) && !dice.oneIn(3));
         if (features.contains(Feature.PUB_SUB)) {
             features.add(Feature.NO_TRACKING);
@@ -53,9 +55,20 @@ record Scenario(Shape shape, Set<Feature> features, Set<Fault> faults, int insta
         if (features.contains(Feature.REDLOCK)) {
             features.removeAll(Set.of(Feature.PERMITS, Feature.CLASHING_KINDS, Feature.FENCED, Feature.REPLICAS));
         }
-        return new Scenario(shape, features, dice.oneIn(2) ? Set.of() : dice.subset(Fault.class, dice.nextInt(2, 8)),
+        return new Scenario(shape, features,
+                dice.oneIn(2) ? Set.of() : dice.subset(EnumSet.allOf(Fault.class), dice.nextInt(2, 8)),
                 instances, dice.between(2 * SECOND, 16 * SECOND), dice.between(MILLI / 10, 5 * MILLI),
                 dice.between(5 * MILLI, 500 * MILLI), dice.oneIn(4) ? Duration.ofSeconds(30) : dice.millis(600, 3_000));
+    }
+
+    /** Sometimes adds flights. They have dice of their own, so that the seeds that tests name keep their runs. */
+    Scenario withFlights(Dice own) {
+        if (shape != Shape.MIXED || !own.oneIn(4)) {
+            return this;
+        }
+        Set<Feature> more = EnumSet.of(Feature.FLIGHTS);
+        more.addAll(features);
+        return new Scenario(shape, more, faults, instances, length, latency, work, expiry);
     }
 
     private static Set<Feature> featuresOf(Shape shape) {

@@ -24,7 +24,7 @@ record WaitingRules(Scenario scenario, History history) {
 
     void check() {
         history.callsByKey.forEach((key, all) -> {
-            if (key.startsWith(CallDice.CLASHING)) {
+            if (key.startsWith(CallDice.CLASHING) || key.startsWith(Cache.KEYS)) {
                 return;
             }
             List<Call> calls = all.stream().filter(call -> !call.joins(key)).toList();

@@ -44,6 +44,9 @@ final class Workload {
         for (int i = 0; i < callers; i++) {
             loop(() -> draw.call(instance, null), pause);
         }
+        for (int i = scenario.has(Feature.FLIGHTS) ? dice.nextInt(2, 6) : 0; i > 0; i--) {
+            loop(() -> draw.flight(instance), 2 * scenario.work());
+        }
         if (draw.sometimes(Feature.FRESH_KEYS)) {
             loop(() -> draw.call(instance, instance + "-" + world.loop.now() / SECOND, null), pause);
         }

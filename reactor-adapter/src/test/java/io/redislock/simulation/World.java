@@ -26,6 +26,7 @@ final class World {
     final EventLoop loop = new EventLoop();
     final List<ModelServer> servers = new ArrayList<>();
     final List<Instance> instances = new ArrayList<>();
+    final Cache cache = new Cache(this);
     final Scenario scenario;
     final History history;
 
@@ -33,7 +34,7 @@ final class World {
 
     World(long seed) {
         this.dice = new Dice(seed);
-        this.scenario = Scenario.draw(dice);
+        this.scenario = Scenario.draw(dice).withFlights(new Dice(~seed));
         this.history = new History(loop, scenario);
     }
 
@@ -60,6 +61,7 @@ final class World {
             new SafetyRules(scenario, history).check();
             new CallRules(scenario, history).check();
             new WaitingRules(scenario, history).check();
+            new FlightRules(scenario, history).check();
         } catch (RuntimeException | StackOverflowError failure) {
             thrown(failure);
         } finally {

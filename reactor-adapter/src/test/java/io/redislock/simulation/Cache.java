@@ -1,0 +1,48 @@
+package io.redislock.simulation;
+
+import static io.redislock.simulation.EventLoop.MILLI;
+
+import io.redislock.reactor.RedisLock;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.function.Function;
+import reactor.core.publisher.Mono;
+
+/** The cache that all instances fill through {@code singleFlight}. A value is the call that has computed it. */
+final class Cache {
+
+    /** The beginning of its keys. */
+    static final String KEYS = "flight";
+
+    private record Entry(Call value, long until) {
+    }
+
+    private final World world;
+    private final Map<String, Entry> entries = new HashMap<>();
+
+    Cache(World world) {
+        this.world = world;
+    }
+
+    Mono<Call> get(Call call, Caller caller, Dice dice, Function<RedisLock, Mono<Void>> work) {
+        // Read before the delay, so that a miss can be outdated when it arrives.
+        Mono<Call> lookup = Mono.defer(() -> {
+            Call found = read(call.key());
+            return caller.sleep(dice.between(MILLI / 50, MILLI)).then(Mono.justOrEmpty(found));
+        }).doOnSuccess(found -> call.missed = found == null ? Math.min(call.missed, world.loop.now()) : call.missed);
+        return call.instance.locks.singleFlight(call.key(), call.options, lookup, lock -> {
+            if (read(call.key()) != null && world.history.isCalm(call.began, world.loop.now())) {
+                world.history.violate(Rule.COMPUTES_ONCE, world.loop.now(), call, "computes what is cached");
+            }
+            return work.apply(lock).doOnError(error -> call.workFailed = true).then(Mono.fromSupplier(() -> {
+                entries.put(call.key(), new Entry(call, world.loop.now() + dice.nextLong(4 * world.scenario.work())));
+                return call;
+            }));
+        }).doOnNext(value -> call.value = value);
+    }
+
+    private Call read(String key) {
+        Entry entry = entries.get(key);
+        return entry == null || entry.until <= world.loop.now() ? null : entry.value;
+    }
+}
