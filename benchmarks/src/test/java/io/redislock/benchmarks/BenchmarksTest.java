@@ -83,6 +83,14 @@ class BenchmarksTest {
     }
 
     @Test
+    void aStampedeOnThreeInstancesIsBuiltOnce() {
+        assertThat(benchmarks.run("stampede", "--only", "instances-3", "--only", "reactive-redis-lock",
+                "--seconds", "1")).isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(3).contains("of a build", " 1 builds");
+    }
+
+    @Test
     void aMistakeIsExplainedWithTheUsage() {
         assertThat(benchmarks.run("nonsense")).isEqualTo(2);
         assertThat(progress.toString(StandardCharsets.UTF_8))

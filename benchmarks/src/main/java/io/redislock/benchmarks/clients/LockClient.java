@@ -19,6 +19,16 @@ public interface LockClient extends AutoCloseable {
         return Mono.usingWhen(acquire(key), grant -> work, Grant::release);
     }
 
+    /** Looks a value up, and builds it under the lock if it is missing, in the best way that the library has. */
+    default <T> Mono<T> singleFlight(String key, Mono<T> lookup, Mono<T> build) {
+        return lockEach(key, lookup, build);
+    }
+
+    /** The same, with the lock and a second lookup for each caller that misses. */
+    default <T> Mono<T> lockEach(String key, Mono<T> lookup, Mono<T> build) {
+        return lookup.switchIfEmpty(Mono.defer(() -> withLock(key, lookup.switchIfEmpty(build))));
+    }
+
     @Override
     void close();
 }

@@ -40,6 +40,11 @@ final class ReactiveRedisLockClient implements KindsClient {
     }
 
     @Override
+    public <T> Mono<T> singleFlight(String key, Mono<T> lookup, Mono<T> build) {
+        return locks.singleFlight(key, patient, lookup, lock -> build);
+    }
+
+    @Override
     public Mono<Boolean> permitCycle(String key, int limit) {
         return locks.acquire(key, patient.permits(limit)).flatMap(RedisLock::release);
     }
