@@ -149,7 +149,8 @@ final class Flight<T> {
             }
             close();
         }
-        flights.signals.signalPromptly(subscription::dispose); // runs the cancel handlers of the lookup and of decorators
+        // Not on the timer, because it runs the cancel handlers of the lookup and of decorators.
+        flights.signals.signalPromptly(subscription::dispose);
         return true;
     }
 
