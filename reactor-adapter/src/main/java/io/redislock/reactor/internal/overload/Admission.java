@@ -20,7 +20,10 @@ import reactor.util.context.ContextView;
  */
 public final class Admission {
 
-    /** A call takes about four fifths of this, without what its caller keeps, and a third behind another. */
+    /**
+     * The default limit is the heap divided by this. A pending call needs about 1.2 KB, not counting the caller's own
+     * objects. One that waits behind another for the same key needs about 0.5 KB, and counts as half a call.
+     */
     private static final int HEAP_PER_CALL = 1536;
     private static final int SMALLEST_RESERVE = 64;
     private static final int LARGEST_RESERVE = 2048;
@@ -29,7 +32,7 @@ public final class Admission {
     public enum Origin {
         NEW_WORK, RUNNING_WORK, QUERY;
 
-        /** That of an acquisition. One that holds other keys already says so in its context. */
+        /** The origin of an acquisition. A call for several keys puts it in the context once it holds one of them. */
         public static Origin of(ContextView context, boolean nested) {
             return nested ? RUNNING_WORK : context.<Origin>getOrEmpty(Origin.class).orElse(NEW_WORK);
         }
@@ -115,7 +118,7 @@ public final class Admission {
             return waiting == 0 ? Slot.FIRST_OF_KEY : Slot.BEHIND_ANOTHER;
         }
         return switch (origin) {
-            // Less its own waiters, so that no busy key can fill this reserve as well.
+            // The key's own waiters are subtracted, so that one busy key cannot fill this reserve as well.
             case NEW_WORK -> within(Slot.OTHER_KEY, Math.min(LARGEST_RESERVE, (behind + 1) / 2) - waiting);
             case RUNNING_WORK ->
                     within(Slot.RUNNING_WORK, Math.max(SMALLEST_RESERVE, Math.min(LARGEST_RESERVE, limit)));

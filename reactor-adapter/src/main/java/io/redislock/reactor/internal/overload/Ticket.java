@@ -17,7 +17,7 @@ public abstract class Ticket extends Deadline {
     @Nullable Ticket behind;
     long sinceNanos;
     long waitNanos;
-    /** While it queues, the stalls before it came; afterwards, those that it has sat through. */
+    /** While it queues, the server's total stall time when it arrived; afterwards, the stall time during its wait. */
     long stallsNanos;
     @Nullable TicketQueue queue;
     boolean inFlight;
@@ -86,7 +86,8 @@ public abstract class Ticket extends Deadline {
     protected final void leave(Throwable failure) {
         if (failure instanceof StoreFailure store && store.isTimeout() && store.outcomeUnknown()
                 && !store.isStranded()) {
-            // One that is over already got no late answer, as when no majority of Redlock's servers was connected.
+            // A command that is over already will get no late answer, so it says nothing about the server's latency.
+            // That happens when no majority of Redlock's servers was connected.
             AtomicBoolean later = new AtomicBoolean();
             store.over().subscribe(null, null, () -> leave(later.get()));
             later.set(true);

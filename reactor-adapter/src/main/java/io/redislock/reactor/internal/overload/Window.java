@@ -27,7 +27,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Window {
 
-    /** What is left of a timeout is rounded down to such a part of it, as {@link Deadlines} is fast for few kinds. */
+    /** Remaining timeouts are rounded down to 32nds, because {@link Deadlines} is fast for few distinct values. */
     private static final int TIMEOUT_PARTS = 32;
 
     private final Time time;
@@ -40,7 +40,7 @@ public final class Window {
     private final Stalls stalls = new Stalls();
     private boolean checking;
     private boolean lastWasUrgent;
-    /** The command in flight that has filled the window. */
+    /** The command in flight that took the last free place. Its latency is that of a full window. */
     private @Nullable Ticket filling;
     private int inFlight;
     private boolean draining;
@@ -174,7 +174,7 @@ public final class Window {
             if (ticket == filling) {
                 filling = null;
             }
-            if (next() == null || draining) { // commands that fail at once would nest, one for each ticket
+            if (next() == null || draining) { // commands that fail at once would recurse, once for each ticket
                 return;
             }
             draining = true;
@@ -186,6 +186,7 @@ public final class Window {
         refusals.run();
     }
 
+    /** After an outage, moves the calls whose timeout is shorter than its silence to the backlog. */
     private void setAsideAfter(long silenceNanos, long now) {
         for (Ticket ticket = ordinaryQueue.first(); ticket != null && ticket.timeout.toNanos() < silenceNanos;
                 ticket = ordinaryQueue.first()) {

@@ -63,7 +63,7 @@ final class WindowSize {
 
     /** @param filled whether this command had filled the window, so that its latency is that of the present limit */
     void answered(long latencyNanos, boolean filled, long timeoutNanos) {
-        // The smallest window queues next to nothing, so it also shows a round trip that has become longer.
+        // The estimate is a minimum, so it could never rise. The smallest window queues almost nothing, and resets it.
         roundTripNanos = filled && limit <= SMALLEST ? latencyNanos : Math.min(roundTripNanos, latencyNanos);
         if (filled) {
             previousNanos = latestNanos;

@@ -5,15 +5,15 @@ import io.redislock.reactor.internal.store.QueueStore;
 /**
  * When a process that hands a lock on among its own callers pauses for processes that are not in the queue (rule 9):
  * those of an earlier release, other libraries, and all of them where the server cannot keep a queue. Without a pause
- * they would never find the key free. While none uses the pauses, they become rare. Not thread-safe.
+ * they would never find the key free. The interval doubles while no one uses the pauses. Not thread-safe.
  */
 final class ProcessFairness {
 
     private static final long LONGEST_WITHOUT_QUEUE_NANOS = 8 * Turn.RUN_NANOS;
     private static final long LONGEST_NANOS = QueueStore.RENEWAL.toNanos();
     /**
-     * A process whose round trip is longer by this can still acquire the lock in a pause. Less than half a run, or
-     * this process would find the lock free again after the other's run, and take the pause for unused.
+     * A process whose round trip is longer than ours by this much can still acquire the lock in a pause. It is less
+     * than half a run, or the lock would be free again after the other's run, and the pause would look unused.
      */
     private static final long FARTHER_NANOS = Turn.RUN_NANOS * 2 / 5;
 
@@ -27,7 +27,7 @@ final class ProcessFairness {
         this.runNanos = hasQueue ? LONGEST_NANOS : Turn.RUN_NANOS;
     }
 
-    /** In a pause, a push must reach the others, and their attempt the server. */
+    /** A pause lasts long enough for the notification to reach the others, and their attempt the server. */
     void released(long nowNanos, boolean hasQueue, long roundTripNanos) {
         if (nowNanos - startNanos >= Math.min(runNanos, hasQueue ? LONGEST_NANOS : LONGEST_WITHOUT_QUEUE_NANOS)) {
             pausing = true;
