@@ -3,9 +3,12 @@ package io.redislock;
 import io.redislock.internal.lease.Expiry;
 import io.redislock.internal.protocol.Sharing;
 import java.time.Duration;
+import java.util.Arrays;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -30,51 +33,19 @@ public final class LockOptions {
     private static final Duration LONGEST_WORK = Duration.ofHours(1);
 
     private static final int NO_PERMITS = 0;
-    private static final LockOptions DEFAULTS = new LockOptions(new Draft());
+    private static final LockOptions DEFAULTS = new LockOptions(new Values());
 
-    private final String name;
-    private final Duration expiry;
-    private final long maxRetries;
-    private final Duration retryDelay;
-    private final Duration maxRetryDelay;
-    private final double jitter;
-    private final @Nullable Duration waitAtMost;
-    private final Duration commandTimeout;
-    private final @Nullable Duration maxHold;
-    private final Duration holdAtLeast;
-    private final boolean fenced;
-    private final boolean finishOnCancel;
-    private final int permits;
-    private final boolean readLock;
-    private final boolean reentrant;
-    private final int replicas;
-    private final boolean connectedReplicas;
+    private final Values values;
     /** Made once, or each lock around work would keep a copy. */
     private final LockOptions aroundWork;
 
-    private LockOptions(Draft draft) {
-        if (draft.readLock && draft.permits != NO_PERMITS) {
-            throw new IllegalArgumentException("permits(" + draft.permits + ") and readLock() cannot be combined: "
+    private LockOptions(Values values) {
+        if (values.readLock && values.permits != NO_PERMITS) {
+            throw new IllegalArgumentException("permits(" + values.permits + ") and readLock() cannot be combined: "
                     + "a key is either a semaphore or a read-write lock");
         }
-        this.name = draft.name;
-        this.expiry = draft.expiry;
-        this.maxRetries = draft.maxRetries;
-        this.retryDelay = draft.retryDelay;
-        this.maxRetryDelay = draft.maxRetryDelay;
-        this.jitter = draft.jitter;
-        this.waitAtMost = draft.waitAtMost;
-        this.commandTimeout = draft.commandTimeout;
-        this.maxHold = draft.maxHold;
-        this.holdAtLeast = draft.holdAtLeast;
-        this.fenced = draft.fenced;
-        this.finishOnCancel = draft.finishOnCancel;
-        this.permits = draft.permits;
-        this.readLock = draft.readLock;
-        this.reentrant = draft.reentrant;
-        this.replicas = draft.replicas;
-        this.connectedReplicas = draft.connectedReplicas;
-        this.aroundWork = maxHold == null ? maxHold(LONGEST_WORK) : this;
+        this.values = values;
+        this.aroundWork = values.maxHold == null ? maxHold(LONGEST_WORK) : this;
     }
 
     /**
@@ -101,9 +72,7 @@ public final class LockOptions {
         if (metricName.isBlank()) {
             throw new IllegalArgumentException("metricName must not be blank: \"" + metricName + "\"");
         }
-        Draft draft = draft();
-        draft.name = metricName;
-        return new LockOptions(draft);
+        return with(copy -> copy.name = metricName);
     }
 
     /**
@@ -114,9 +83,7 @@ public final class LockOptions {
      * @return a changed copy
      */
     public LockOptions expiry(Duration expiry) {
-        Draft draft = draft();
-        draft.expiry = Expiry.ofLease("expiry", expiry);
-        return new LockOptions(draft);
+        return with(copy -> copy.expiry = Expiry.ofLease("expiry", expiry));
     }
 
     /**
@@ -135,10 +102,10 @@ public final class LockOptions {
         if (maxRetries < 0) {
             throw new IllegalArgumentException("maxRetries must not be negative: " + maxRetries);
         }
-        Draft draft = draft();
-        draft.maxRetries = maxRetries;
-        draft.retryDelay = Expiry.positive("retryDelay", retryDelay);
-        return new LockOptions(draft);
+        return with(copy -> {
+            copy.maxRetries = maxRetries;
+            copy.retryDelay = Expiry.positive("retryDelay", retryDelay);
+        });
     }
 
     /**
@@ -148,9 +115,7 @@ public final class LockOptions {
      * @return a changed copy
      */
     public LockOptions maxRetryDelay(Duration maxRetryDelay) {
-        Draft draft = draft();
-        draft.maxRetryDelay = Expiry.positive("maxRetryDelay", maxRetryDelay);
-        return new LockOptions(draft);
+        return with(copy -> copy.maxRetryDelay = Expiry.positive("maxRetryDelay", maxRetryDelay));
     }
 
     /**
@@ -163,9 +128,7 @@ public final class LockOptions {
         if (!(jitter >= 0 && jitter <= 1)) {
             throw new IllegalArgumentException("jitter must be within [0, 1]: " + jitter);
         }
-        Draft draft = draft();
-        draft.jitter = jitter + 0.0; // -0.0 is 0.0, also for equals
-        return new LockOptions(draft);
+        return with(copy -> copy.jitter = jitter + 0.0); // -0.0 is 0.0, also for equals
     }
 
     /**
@@ -181,9 +144,7 @@ public final class LockOptions {
         if (waitAtMost.isNegative()) {
             throw new IllegalArgumentException("waitAtMost must not be negative: " + waitAtMost);
         }
-        Draft draft = draft();
-        draft.waitAtMost = waitAtMost;
-        return new LockOptions(draft);
+        return with(copy -> copy.waitAtMost = waitAtMost);
     }
 
     /**
@@ -202,9 +163,7 @@ public final class LockOptions {
      * @return a changed copy
      */
     public LockOptions commandTimeout(Duration commandTimeout) {
-        Draft draft = draft();
-        draft.commandTimeout = Expiry.positive("commandTimeout", commandTimeout);
-        return new LockOptions(draft);
+        return with(copy -> copy.commandTimeout = Expiry.positive("commandTimeout", commandTimeout));
     }
 
     /**
@@ -236,9 +195,7 @@ public final class LockOptions {
     }
 
     private LockOptions maxHold(Duration longest) {
-        Draft draft = draft();
-        draft.maxHold = longest;
-        return new LockOptions(draft);
+        return with(copy -> copy.maxHold = longest);
     }
 
     /**
@@ -253,9 +210,8 @@ public final class LockOptions {
      */
     public LockOptions holdAtLeast(Duration holdAtLeast) {
         Objects.requireNonNull(holdAtLeast, "holdAtLeast");
-        Draft draft = draft();
-        draft.holdAtLeast = holdAtLeast.isZero() ? holdAtLeast : Expiry.positive("holdAtLeast", holdAtLeast);
-        return new LockOptions(draft);
+        return with(copy ->
+                copy.holdAtLeast = holdAtLeast.isZero() ? holdAtLeast : Expiry.positive("holdAtLeast", holdAtLeast));
     }
 
     /**
@@ -271,9 +227,7 @@ public final class LockOptions {
      * @return a changed copy
      */
     public LockOptions fenced() {
-        Draft draft = draft();
-        draft.fenced = true;
-        return new LockOptions(draft);
+        return with(copy -> copy.fenced = true);
     }
 
     /**
@@ -286,9 +240,7 @@ public final class LockOptions {
      * @return a changed copy
      */
     public LockOptions finishOnCancel() {
-        Draft draft = draft();
-        draft.finishOnCancel = true;
-        return new LockOptions(draft);
+        return with(copy -> copy.finishOnCancel = true);
     }
 
     /**
@@ -307,9 +259,7 @@ public final class LockOptions {
             throw new IllegalArgumentException("the limit of permits must be within [1, " + Sharing.MOST_HOLDERS
                     + "]: " + limit);
         }
-        Draft draft = draft();
-        draft.permits = limit;
-        return new LockOptions(draft);
+        return with(copy -> copy.permits = limit);
     }
 
     /**
@@ -322,9 +272,7 @@ public final class LockOptions {
      * @return a changed copy
      */
     public LockOptions readLock() {
-        Draft draft = draft();
-        draft.readLock = true;
-        return new LockOptions(draft);
+        return with(copy -> copy.readLock = true);
     }
 
     /**
@@ -334,10 +282,10 @@ public final class LockOptions {
      * @return a changed copy
      */
     public LockOptions exclusive() {
-        Draft draft = draft();
-        draft.permits = NO_PERMITS;
-        draft.readLock = false;
-        return new LockOptions(draft);
+        return with(copy -> {
+            copy.permits = NO_PERMITS;
+            copy.readLock = false;
+        });
     }
 
     /**
@@ -351,9 +299,7 @@ public final class LockOptions {
      * @return a changed copy
      */
     public LockOptions reentrant() {
-        Draft draft = draft();
-        draft.reentrant = true;
-        return new LockOptions(draft);
+        return with(copy -> copy.reentrant = true);
     }
 
     /**
@@ -370,10 +316,10 @@ public final class LockOptions {
         if (replicas < 0) {
             throw new IllegalArgumentException("replicas must not be negative: " + replicas);
         }
-        Draft draft = draft();
-        draft.replicas = replicas;
-        draft.connectedReplicas = false;
-        return new LockOptions(draft);
+        return with(copy -> {
+            copy.replicas = replicas;
+            copy.connectedReplicas = false;
+        });
     }
 
     /**
@@ -388,51 +334,51 @@ public final class LockOptions {
      * @return a changed copy
      */
     public LockOptions connectedReplicas() {
-        Draft draft = draft();
-        draft.replicas = 0;
-        draft.connectedReplicas = true;
-        return new LockOptions(draft);
+        return with(copy -> {
+            copy.replicas = 0;
+            copy.connectedReplicas = true;
+        });
     }
 
     /** {@return the name in metrics, see {@link #name(String)}} */
     public String name() {
-        return name;
+        return values.name;
     }
 
     /** {@return how long the key lives on the server, see {@link #expiry(Duration)}} */
     public Duration expiry() {
-        return expiry;
+        return values.expiry;
     }
 
     /** {@return the attempts after the first, see {@link #retry}; {@link Long#MAX_VALUE} when unbounded} */
     public long maxRetries() {
-        return maxRetries;
+        return values.maxRetries;
     }
 
     /** {@return the first delay between attempts, see {@link #retry}} */
     public Duration retryDelay() {
-        return retryDelay;
+        return values.retryDelay;
     }
 
     /** {@return the longest delay between attempts, see {@link #maxRetryDelay(Duration)}} */
     public Duration maxRetryDelay() {
-        return maxRetryDelay;
+        return values.maxRetryDelay;
     }
 
     /** {@return the random share of each delay, see {@link #jitter(double)}} */
     public double jitter() {
-        return jitter;
+        return values.jitter;
     }
 
     /** {@return the longest wait, see {@link #waitAtMost(Duration)}; empty when only the retries bound it} */
     public Optional<Duration> waitAtMost() {
-        return waitAtMost == null && maxRetries == Long.MAX_VALUE
-                ? Optional.of(DEFAULT_WAIT) : Optional.ofNullable(waitAtMost);
+        return values.waitAtMost == null && values.maxRetries == Long.MAX_VALUE
+                ? Optional.of(DEFAULT_WAIT) : Optional.ofNullable(values.waitAtMost);
     }
 
     /** {@return the smaller of the {@link #commandTimeout(Duration)} that was given and the expiry} */
     public Duration commandTimeout() {
-        return commandTimeout.compareTo(expiry) < 0 ? commandTimeout : expiry;
+        return values.commandTimeout.compareTo(values.expiry) < 0 ? values.commandTimeout : values.expiry;
     }
 
     /**
@@ -440,118 +386,84 @@ public final class LockOptions {
      * acquired by itself is not}
      */
     public Optional<Duration> maxHold() {
-        return Optional.ofNullable(maxHold).filter(longest -> !longest.equals(NO_RENEWAL));
+        return Optional.ofNullable(values.maxHold).filter(longest -> !longest.equals(NO_RENEWAL));
     }
 
     /** {@return how long others are kept out at least, see {@link #holdAtLeast(Duration)}} */
     public Duration holdAtLeast() {
-        return holdAtLeast;
+        return values.holdAtLeast;
     }
 
     /** {@return whether a fencing token is minted, see {@link #fenced()}} */
     public boolean isFenced() {
-        return fenced;
+        return values.fenced;
     }
 
     /** {@return whether work outlasts a cancel, see {@link #finishOnCancel()}} */
     public boolean isFinishOnCancel() {
-        return finishOnCancel;
+        return values.finishOnCancel;
     }
 
     /** {@return the most holders at a time, see {@link #permits(int)}; empty for an ordinary lock or a read lock} */
     public OptionalInt permits() {
-        return permits == NO_PERMITS ? OptionalInt.empty() : OptionalInt.of(permits);
+        return values.permits == NO_PERMITS ? OptionalInt.empty() : OptionalInt.of(values.permits);
     }
 
     /** {@return whether the key is acquired for reading, see {@link #readLock()}} */
     public boolean isReadLock() {
-        return readLock;
+        return values.readLock;
     }
 
     /** {@return whether a nested call joins the enclosing lease, see {@link #reentrant()}} */
     public boolean isReentrant() {
-        return reentrant;
+        return values.reentrant;
     }
 
     /** {@return how many replicas must acknowledge, see {@link #replicas(int)}; zero without a fixed number} */
     public int replicas() {
-        return replicas;
+        return values.replicas;
     }
 
     /** {@return whether all connected replicas must acknowledge, see {@link #connectedReplicas()}} */
     public boolean isConnectedReplicas() {
-        return connectedReplicas;
+        return values.connectedReplicas;
     }
 
     @Override
     public boolean equals(@Nullable Object other) {
-        return other instanceof LockOptions that
-                && name.equals(that.name)
-                && expiry.equals(that.expiry)
-                && maxRetries == that.maxRetries
-                && retryDelay.equals(that.retryDelay)
-                && maxRetryDelay.equals(that.maxRetryDelay)
-                && jitter == that.jitter
-                && Objects.equals(waitAtMost, that.waitAtMost)
-                && commandTimeout.equals(that.commandTimeout)
-                && Objects.equals(maxHold, that.maxHold)
-                && holdAtLeast.equals(that.holdAtLeast)
-                && fenced == that.fenced
-                && finishOnCancel == that.finishOnCancel
-                && permits == that.permits
-                && readLock == that.readLock
-                && reentrant == that.reentrant
-                && replicas == that.replicas
-                && connectedReplicas == that.connectedReplicas;
+        return other == this || other instanceof LockOptions that && values.all().equals(that.values.all());
     }
 
     @Override
     public int hashCode() {
-        return Objects.hash(name, expiry, maxRetries, retryDelay, maxRetryDelay, jitter, waitAtMost, commandTimeout,
-                maxHold, holdAtLeast, fenced, finishOnCancel, permits, readLock, reentrant, replicas,
-                connectedReplicas);
+        return values.all().hashCode();
     }
 
     @Override
     public String toString() {
-        return "LockOptions[name=" + name + ", expiry=" + expiry
-                + ", maxRetries=" + (maxRetries == Long.MAX_VALUE ? "unbounded" : maxRetries)
-                + ", retryDelay=" + retryDelay + ", maxRetryDelay=" + maxRetryDelay + ", jitter=" + jitter
+        return "LockOptions[name=" + name() + ", expiry=" + expiry()
+                + ", maxRetries=" + (maxRetries() == Long.MAX_VALUE ? "unbounded" : maxRetries())
+                + ", retryDelay=" + retryDelay() + ", maxRetryDelay=" + maxRetryDelay() + ", jitter=" + jitter()
                 + ", waitAtMost=" + waitAtMost().map(Duration::toString).orElse("none")
                 + ", commandTimeout=" + commandTimeout()
-                + ", maxHold=" + (maxHold == null ? LONGEST_WORK + " around work"
-                        : maxHold.equals(NO_RENEWAL) ? "not renewed" : maxHold)
-                + ", holdAtLeast=" + holdAtLeast + ", fenced=" + fenced
-                + (finishOnCancel ? ", finishOnCancel" : "") + (permits == NO_PERMITS ? "" : ", permits=" + permits)
-                + (readLock ? ", readLock" : "") + (reentrant ? ", reentrant" : "")
-                + (replicas == 0 ? "" : ", replicas=" + replicas) + (connectedReplicas ? ", connectedReplicas" : "")
-                + ']';
+                + ", maxHold=" + (values.maxHold == null ? LONGEST_WORK + " around work"
+                        : values.maxHold.equals(NO_RENEWAL) ? "not renewed" : values.maxHold)
+                + ", holdAtLeast=" + holdAtLeast() + ", fenced=" + isFenced()
+                + (isFinishOnCancel() ? ", finishOnCancel" : "")
+                + (values.permits == NO_PERMITS ? "" : ", permits=" + values.permits)
+                + (isReadLock() ? ", readLock" : "") + (isReentrant() ? ", reentrant" : "")
+                + (replicas() == 0 ? "" : ", replicas=" + replicas())
+                + (isConnectedReplicas() ? ", connectedReplicas" : "") + ']';
     }
 
-    private Draft draft() {
-        Draft draft = new Draft();
-        draft.name = name;
-        draft.expiry = expiry;
-        draft.maxRetries = maxRetries;
-        draft.retryDelay = retryDelay;
-        draft.maxRetryDelay = maxRetryDelay;
-        draft.jitter = jitter;
-        draft.waitAtMost = waitAtMost;
-        draft.commandTimeout = commandTimeout;
-        draft.maxHold = maxHold;
-        draft.holdAtLeast = holdAtLeast;
-        draft.fenced = fenced;
-        draft.finishOnCancel = finishOnCancel;
-        draft.permits = permits;
-        draft.readLock = readLock;
-        draft.reentrant = reentrant;
-        draft.replicas = replicas;
-        draft.connectedReplicas = connectedReplicas;
-        return draft;
+    private LockOptions with(Consumer<Values> change) {
+        Values copy = values.copy();
+        change.accept(copy);
+        return new LockOptions(copy);
     }
 
-    /** The values of the next copy while they are set; the defaults at first. */
-    private static final class Draft {
+    /** The defaults at first. Changed only before options are made of them, whose final field publishes them safely. */
+    private static final class Values implements Cloneable {
         String name = "lock";
         Duration expiry = Duration.ofSeconds(30);
         long maxRetries = Long.MAX_VALUE;
@@ -569,5 +481,19 @@ public final class LockOptions {
         boolean reentrant;
         int replicas;
         boolean connectedReplicas;
+
+        List<@Nullable Object> all() {
+            return Arrays.asList(name, expiry, maxRetries, retryDelay, maxRetryDelay, jitter, waitAtMost,
+                    commandTimeout, maxHold, holdAtLeast, fenced, finishOnCancel, permits, readLock, reentrant,
+                    replicas, connectedReplicas);
+        }
+
+        Values copy() {
+            try {
+                return (Values) clone();
+            } catch (CloneNotSupportedException impossible) {
+                throw new AssertionError(impossible);
+            }
+        }
     }
 }
