@@ -3,152 +3,90 @@ package io.redislock.reactor.micrometer;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Tags;
 import io.micrometer.core.instrument.TimeGauge;
 import io.micrometer.core.instrument.Timer;
 import io.redislock.LockLoss;
-import java.time.Duration;
 import java.util.EnumMap;
 import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
 
 /** All meters of the locks of one name. They are looked up once, so that an event costs no more than its counting. */
 final class LockMeters {
 
-    private static final String LOCK = "lock";
     private static final String OUTCOME = "outcome";
 
-    private final LockLevel level;
-    private final Timer acquired;
-    private final Timer notAcquired;
-    private final Timer unavailable;
-    private final Timer abandoned;
-    private final Timer released;
-    private final Timer lost;
-    private final Counter extended;
-    private final Counter suspect;
+    final AtomicInteger held;
+    final AtomicInteger waiting;
+    final Timer acquired;
+    final Timer notAcquired;
+    final Timer unavailable;
+    final Timer abandoned;
+    final Timer released;
+    final Timer lost;
+    final Counter extended;
+    final Counter suspect;
+    final Counter releaseFailures;
+    final Counter refusals;
+    final Counter unreplicated;
     private final Map<LockLoss, Counter> losses = new EnumMap<>(LockLoss.class);
-    private final Counter releaseFailures;
-    private final Counter refusals;
-    private final Counter unreplicated;
+    private final MeterRegistry registry;
+    private final Tags tags;
 
     LockMeters(MeterRegistry registry, String lock) {
-        level = LockLevel.of(registry, lock);
-        acquired = acquire(registry, lock, "acquired");
-        notAcquired = acquire(registry, lock, "not_acquired");
-        unavailable = acquire(registry, lock, "unavailable");
-        abandoned = acquire(registry, lock, "abandoned");
-        released = hold(registry, lock, "released");
-        lost = hold(registry, lock, "lost");
-        extended = renewals(registry, lock, "extended");
-        suspect = renewals(registry, lock, "suspect");
+        this.registry = registry;
+        this.tags = Tags.of("lock", lock);
+        acquired = acquire("acquired");
+        notAcquired = acquire("not_acquired");
+        unavailable = acquire("unavailable");
+        abandoned = acquire("abandoned");
+        released = hold("released");
+        lost = hold("lost");
+        extended = renewals("extended");
+        suspect = renewals("suspect");
         for (LockLoss reason : LockLoss.values()) {
-            losses.put(reason, Counter.builder("redislock.losses")
-                    .description("Leases that were lost while they were held, by why")
-                    .tag(LOCK, lock).tag("reason", reason.name().toLowerCase(Locale.ROOT))
-                    .register(registry));
+            losses.put(reason, counter("redislock.losses", "Leases that were lost while they were held, by why",
+                    "reason", reason.name().toLowerCase(Locale.ROOT)));
         }
-        releaseFailures = Counter.builder("redislock.release.failures")
-                .description("Releases that Redis did not confirm in time")
-                .tag(LOCK, lock)
-                .register(registry);
-        refusals = Counter.builder("redislock.refusals")
-                .description("Calls that were refused because too many were pending")
-                .tag(LOCK, lock)
-                .register(registry);
-        unreplicated = Counter.builder("redislock.unreplicated")
-                .description("Acquisitions and extensions that went on because no replica was connected")
-                .tag(LOCK, lock)
-                .register(registry);
-        Gauge.builder("redislock.held", level, LockLevel::held)
-                .description("Locks that are held now")
-                .tag(LOCK, lock)
-                .register(registry);
-        TimeGauge.builder("redislock.hold.oldest", HoldAges.of(registry), TimeUnit.MILLISECONDS,
-                        ages -> ages.oldestMillis(lock))
-                .description("Age of the oldest lock that is held now")
-                .tag(LOCK, lock)
-                .register(registry);
-        Gauge.builder("redislock.waiting", level, LockLevel::waiting)
-                .description("Calls that wait for a busy lock now")
-                .tag(LOCK, lock)
-                .register(registry);
+        releaseFailures = counter("redislock.release.failures", "Releases that Redis did not confirm in time");
+        refusals = counter("redislock.refusals", "Calls that were refused because too many were pending");
+        unreplicated = counter("redislock.unreplicated",
+                "Acquisitions and extensions that went on because no replica was connected");
+        GaugeValues shared = GaugeValues.of(registry);
+        held = gauge("redislock.held", "Locks that are held now", shared.held(lock));
+        TimeGauge.builder("redislock.hold.oldest", shared, TimeUnit.MILLISECONDS, ages -> ages.oldestMillis(lock))
+                .description("Age of the oldest lock that is held now").tags(tags).register(registry);
+        waiting = gauge("redislock.waiting", "Calls that wait for a busy lock now", shared.waiting(lock));
     }
 
-    private static Timer acquire(MeterRegistry registry, String lock, String outcome) {
-        return Timer.builder("redislock.acquire")
-                .description("From the subscription to the outcome of an acquisition")
-                .tag(LOCK, lock).tag(OUTCOME, outcome)
-                .register(registry);
+    Counter losses(LockLoss reason) {
+        return losses.get(reason);
     }
 
-    private static Timer hold(MeterRegistry registry, String lock, String outcome) {
-        return Timer.builder("redislock.hold")
-                .description("From the acquisition of a lock to its end")
-                .tag(LOCK, lock).tag(OUTCOME, outcome)
-                .register(registry);
+    private Timer acquire(String outcome) {
+        return Timer.builder("redislock.acquire").description("From the subscription to the outcome of an acquisition")
+                .tags(tags).tag(OUTCOME, outcome).register(registry);
     }
 
-    private static Counter renewals(MeterRegistry registry, String lock, String outcome) {
-        return Counter.builder("redislock.renewals")
-                .description("Extensions of leases, by renewal or by hand")
-                .tag(LOCK, lock).tag(OUTCOME, outcome)
-                .register(registry);
+    private Timer hold(String outcome) {
+        return Timer.builder("redislock.hold").description("From the acquisition of a lock to its end")
+                .tags(tags).tag(OUTCOME, outcome).register(registry);
     }
 
-    void acquired(Duration waited) {
-        level.heldOneMore();
-        acquired.record(waited);
+    private Counter renewals(String outcome) {
+        return counter("redislock.renewals", "Extensions of leases, by renewal or by hand", OUTCOME, outcome);
     }
 
-    void notAcquired(Duration waited) {
-        notAcquired.record(waited);
+    private Counter counter(String name, String description, String... moreTags) {
+        return Counter.builder(name).description(description).tags(tags).tags(moreTags).register(registry);
     }
 
-    void unavailable(Duration waited) {
-        unavailable.record(waited);
-    }
-
-    void refused() {
-        refusals.increment();
-    }
-
-    void abandoned(Duration waited) {
-        abandoned.record(waited);
-    }
-
-    void waiting() {
-        level.waitingOneMore();
-    }
-
-    void waitEnded() {
-        level.waitingOneLess();
-    }
-
-    void released(Duration heldFor) {
-        level.heldOneLess();
-        released.record(heldFor);
-    }
-
-    void lost(LockLoss reason, Duration heldFor) {
-        losses.get(reason).increment();
-        level.heldOneLess();
-        lost.record(heldFor);
-    }
-
-    void extended() {
-        extended.increment();
-    }
-
-    void suspect() {
-        suspect.increment();
-    }
-
-    void releaseFailed() {
-        releaseFailures.increment();
-    }
-
-    void unreplicated() {
-        unreplicated.increment();
+    /** Never negative: the end of a short lease may be counted by one thread before another counts its beginning. */
+    private AtomicInteger gauge(String name, String description, AtomicInteger count) {
+        Gauge.builder(name, count, value -> Math.max(0, value.get()))
+                .description(description).tags(tags).register(registry);
+        return count;
     }
 }

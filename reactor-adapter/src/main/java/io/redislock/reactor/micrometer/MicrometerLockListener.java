@@ -50,72 +50,79 @@ public final class MicrometerLockListener implements LockListener, HoldAgeListen
 
     @Override
     public void attached(Function<String, Duration> oldestHold) {
-        HoldAges.of(registry).add(oldestHold);
+        GaugeValues.of(registry).addHoldAges(oldestHold);
     }
 
     @Override
     public void acquired(String name, String key, Duration waited, long attempts) {
-        meters(name).acquired(waited);
+        LockMeters meters = meters(name);
+        meters.held.incrementAndGet();
+        meters.acquired.record(waited);
     }
 
     @Override
     public void waiting(String name, String key) {
-        meters(name).waiting();
+        meters(name).waiting.incrementAndGet();
     }
 
     @Override
     public void waitEnded(String name, String key) {
-        meters(name).waitEnded();
+        meters(name).waiting.decrementAndGet();
     }
 
     @Override
     public void notAcquired(String name, String key, Duration waited, long attempts) {
-        meters(name).notAcquired(waited);
+        meters(name).notAcquired.record(waited);
     }
 
     @Override
     public void unavailable(String name, String key, Duration waited, LockUnavailableException failure) {
-        meters(name).unavailable(waited);
+        meters(name).unavailable.record(waited);
     }
 
     @Override
     public void refused(String name, String key) {
-        meters(name).refused();
+        meters(name).refusals.increment();
     }
 
     @Override
     public void abandoned(String name, String key, Duration waited) {
-        meters(name).abandoned(waited);
+        meters(name).abandoned.record(waited);
     }
 
     @Override
     public void extended(String name, String key) {
-        meters(name).extended();
+        meters(name).extended.increment();
     }
 
     @Override
     public void suspect(String name, String key) {
-        meters(name).suspect();
+        meters(name).suspect.increment();
     }
 
     @Override
     public void lost(String name, String key, LockLoss reason, Duration heldFor) {
-        meters(name).lost(reason, heldFor);
+        LockMeters meters = meters(name);
+        meters.losses(reason).increment();
+        meters.held.decrementAndGet();
+        meters.lost.record(heldFor);
     }
 
     @Override
     public void released(String name, String key, Duration heldFor) {
-        meters(name).released(heldFor);
+        LockMeters meters = meters(name);
+        meters.held.decrementAndGet();
+        meters.released.record(heldFor);
     }
 
     @Override
     public void releaseFailed(String name, String key) {
-        meters(name).releaseFailed();
+        meters(name).releaseFailures.increment();
     }
 
     @Override
     public void unreplicated(String name, String key) {
-        meters(name).unreplicated();
+        meters(name).unreplicated.increment();
     }
 
     private LockMeters meters(String name) {
