@@ -21,7 +21,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.RejectedExecutionException;
 import java.util.function.ObjIntConsumer;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
@@ -192,20 +191,13 @@ final class Batches {
                     commands.add(command);
                 }
             }
-            if (!fits || first && !setTimer() || plansFlush && !store.afterwards(key, true, this::send)) {
+            if (fits && first) {
+                deadlines.set(this, Duration.ofNanos(timeout.toNanos() / PARTS_OF_TIMEOUT));
+            }
+            if (!fits || plansFlush && !store.afterwards(key, true, this::send)) {
                 send();
             }
             return fits;
-        }
-
-        /** Returns false when there are no timers any more. */
-        private boolean setTimer() {
-            try {
-                deadlines.set(this, Duration.ofNanos(timeout.toNanos() / PARTS_OF_TIMEOUT));
-                return true;
-            } catch (RejectedExecutionException shutDown) {
-                return false;
-            }
         }
 
         @Override

@@ -2,6 +2,8 @@ package io.redislock.reactor.internal.operator;
 
 import io.redislock.LockOptions;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -9,13 +11,11 @@ import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Flux;
 import reactor.core.scheduler.Scheduler;
-import reactor.util.context.Context;
-import reactor.util.context.ContextView;
 import reactor.util.retry.Retry;
 
 /**
  * The delay before a retry, as Reactor's {@code Retry.backoff} computes it. For each delay the backoff runs on a
- * scheduler that only notes it. A backoff that really waited would cost each waiter more than a kilobyte of operators.
+ * scheduler that only records it. A backoff that really waited would cost each waiter more than a kilobyte.
  */
 public final class Backoff {
 
@@ -24,23 +24,19 @@ public final class Backoff {
 
     /** @param retry counted from 0; less than the options' maximum */
     public static Duration delay(LockOptions options, long retry) {
-        Noted noted = new Noted();
+        Recorder recorder = new Recorder();
         Retry backoff = Retry.backoff(options.maxRetries(), options.retryDelay())
-                .maxBackoff(longer(options.retryDelay(), options.maxRetryDelay()))
+                .maxBackoff(Collections.max(List.of(options.retryDelay(), options.maxRetryDelay())))
                 .jitter(options.jitter())
-                .scheduler(noted);
+                .scheduler(recorder);
         Flux.from(backoff.generateCompanion(Flux.just(new Counted(retry))))
                 .subscribe(tick -> { }, exhausted -> { })
                 .dispose();
-        return Objects.requireNonNull(noted.delay, "retries were exhausted");
+        return Objects.requireNonNull(recorder.delay, "retries were exhausted");
     }
 
-    private static Duration longer(Duration one, Duration other) {
-        return one.compareTo(other) >= 0 ? one : other;
-    }
-
-    /** Notes what is scheduled and never runs it. */
-    private static final class Noted implements Scheduler {
+    /** Records what is scheduled and never runs it. */
+    private static final class Recorder implements Scheduler {
 
         private @Nullable Duration delay;
 
@@ -74,11 +70,6 @@ public final class Backoff {
         @Override
         public Throwable failure() {
             return BUSY;
-        }
-
-        @Override
-        public ContextView retryContextView() {
-            return Context.empty();
         }
     }
 }
