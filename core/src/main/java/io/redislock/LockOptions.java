@@ -386,7 +386,7 @@ public final class LockOptions {
      * acquired by itself is not}
      */
     public Optional<Duration> maxHold() {
-        return Optional.ofNullable(values.maxHold).filter(longest -> !longest.equals(NO_RENEWAL));
+        return NO_RENEWAL.equals(values.maxHold) ? Optional.empty() : Optional.ofNullable(values.maxHold);
     }
 
     /** {@return how long others are kept out at least, see {@link #holdAtLeast(Duration)}} */

@@ -2,16 +2,15 @@ package io.redislock.reactor;
 
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
-import io.redislock.reactor.internal.composed.Candidacy;
 import io.redislock.reactor.internal.composed.NestedCall;
-import io.redislock.reactor.internal.composed.SeveralKeys;
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.holding.Leases;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.store.Unavailable;
-import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.waiting.Waiter;
+import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.Engine;
 import io.redislock.reactor.internal.work.WorkScope;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -24,26 +23,24 @@ import reactor.util.context.ContextView;
  *
  * @param scheduler the one that the application has configured, if any
  */
-record Acquisition(Leases leases, Time clock, Closing closing, LockTable table, LockOptions options, Waiter waiter,
+record Acquisition(Leases leases, Engine engine, Closing closing, LockTable table, LockOptions options, Waiter waiter,
         @Nullable Scheduler scheduler) implements MonoDiscardOnCancel.Source<RedisLock> {
 
     @Override
     public Mono<RedisLock> run() {
         return Mono.deferContextual(context -> {
-            WorkScope own = WorkScope.ofAcquisition(context);
+            CallContext call = CallContext.of(context);
+            boolean nested = call.isNested();
+            WorkScope own = call.acquiringFor();
             if (own != null) {
-                own.servedBy(clock);
+                own.servedBy(engine, nested);
             }
-            boolean nested = WorkScope.encloses(context);
-            if (own != null && own.isTerm()) {
-                Candidacy.endWhen(context, () -> closing.refusesLock(nested));
-            }
-            SeveralKeys.Part several = SeveralKeys.partOf(context);
+            CallContext.Part several = call.part();
             if (several != null) {
-                several.servedBy(clock, table.admission()::spare);
+                several.servedBy(engine);
                 waiter.whenWaiting(several::waits);
             }
-            WorkScope enclosing = WorkScope.around(context);
+            WorkScope enclosing = call.enclosing();
             if (enclosing == null) {
                 return ownLease(several != null);
             }
@@ -70,7 +67,7 @@ record Acquisition(Leases leases, Time clock, Closing closing, LockTable table, 
         return Mono.error(Unavailable.closed(waiter.key()));
     }
 
-    private Mono<RedisLock> jobOfLeader(Mono<RedisLock> lock, WorkScope term, SeveralKeys.@Nullable Part several) {
+    private Mono<RedisLock> jobOfLeader(Mono<RedisLock> lock, WorkScope term, CallContext.@Nullable Part several) {
         return lock.map(job -> ((LockHandle) job).asJobOfLeader()).onErrorResume(
                 error -> error instanceof LockUnavailableException && closing.refusesLock(false), error -> {
                     Mono<RedisLock> refusal = closing.refusal(term, error);
@@ -88,7 +85,7 @@ record Acquisition(Leases leases, Time clock, Closing closing, LockTable table, 
 
     @Override
     public void delivered(RedisLock lock, ContextView context) {
-        WorkScope scope = WorkScope.ofAcquisition(context);
+        WorkScope scope = CallContext.of(context).acquiringFor();
         if (scope == null) {
             ((LockHandle) lock).onUsed();
             return;

@@ -27,6 +27,7 @@ import io.redislock.reactor.internal.store.Outages;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.work.CallerSignals;
+import io.redislock.reactor.internal.work.Engine;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -49,6 +50,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     private final Signals signals;
     private final HolderNotes notes;
     private final Leases leases;
+    private final Engine engine;
     private final LockTable table;
     private final @Nullable Scheduler scheduler;
     private final String keyPrefix;
@@ -71,6 +73,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.table = new LockTable(store, time, closing, admission, signals);
         this.notes = new HolderNotes(settings.instanceName(), store);
         this.leases = new Leases(store, tokens, time, closing, signals, table, notes, settings.fencingRetention());
+        this.engine = new Engine(time, admission::spare, closing::refusesLock);
         this.scheduler = settings.scheduler();
         this.keyPrefix = settings.keyPrefix();
         this.defaults = settings.defaults();
@@ -191,7 +194,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         if (options.isFenced()) {
             lockKey.companion(); // throws if the key cannot have one
         }
-        return signals.detached(lockKey, () -> new Acquisition(leases, time, closing, table, options,
+        return signals.detached(lockKey, () -> new Acquisition(leases, engine, closing, table, options,
                 table.newWaiter(leases, lockKey, options, emptyWhenBusy), scheduler));
     }
 

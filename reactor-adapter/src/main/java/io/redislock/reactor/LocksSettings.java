@@ -25,8 +25,8 @@ record LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> 
 
     LocksSettings {
         if (Sharing.of(defaults).isShared()) {
-            Loggers.getLogger(ReactiveRedisLocks.class).warn("The default options have {}, so no lock that uses "
-                    + "them is an ordinary, exclusive one. Set it per call instead, or undo it with "
+            Loggers.getLogger("io.redislock.reactor.ReactiveRedisLocks").warn("The default options have {}, so no lock "
+                    + "that uses them is an ordinary, exclusive one. Set it per call instead, or undo it with "
                     + "locks.defaults().exclusive().",
                     defaults.isReadLock() ? "readLock()" : "permits(" + defaults.permits().orElseThrow() + ")");
         }

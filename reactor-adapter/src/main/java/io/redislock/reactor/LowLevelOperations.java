@@ -21,7 +21,7 @@ import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.waiting.LockTable;
-import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.reactor.internal.work.CallContext;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -92,10 +92,12 @@ final class LowLevelOperations {
         }
 
         private Mono<Answer<TakeReply>> sent(ContextView context) {
-            boolean nested = WorkScope.encloses(context);
+            CallContext caller = CallContext.of(context);
+            boolean nested = caller.isNested();
             return closing.refusesLock(nested)
-                    ? closing.refusal(nested ? null : WorkScope.around(context), Unavailable.closed(key))
-                    : call.run(table.admission(), key, Origin.of(context, nested), this::replicated);
+                    ? closing.refusal(nested ? null : caller.enclosing(), Unavailable.closed(key))
+                    : call.run(table.admission(), key, Origin.ofAcquisition(nested || caller.priority()),
+                            this::replicated);
         }
 
         /** Waits no longer than the key lasts: after that, the release could hit another caller with this value. */

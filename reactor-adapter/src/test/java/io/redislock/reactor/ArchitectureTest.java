@@ -88,8 +88,7 @@ class ArchitectureTest {
     void noCycleHasMoreThanSixClasses() {
         Map<String, Integer> exceptions = Map.of(
                 INTERNAL + "lettuce.connection.PrimaryConnection", 11,
-                INTERNAL + "work.WorkScope", 7,
-                ReactiveRedisLocks.class.getName(), 12);
+                ReactiveRedisLocks.class.getName(), 9);
 
         assertThat(ClassCycles.ofThisModule()).allSatisfy(cycle -> assertThat(cycle).hasSizeLessThanOrEqualTo(
                 cycle.stream().mapToInt(type -> exceptions.getOrDefault(type, 6)).max().orElseThrow()));
@@ -107,7 +106,7 @@ class ArchitectureTest {
     void composedLocksKnowNothingOfTheEngine() {
         noClasses().that().resideInAPackage(INTERNAL + "composed")
                 .should().dependOnClassesThat().haveNameMatching("io.redislock.reactor."
-                        + "(?!internal.(composed|work|operator|time|store.Unavailable|overload.Admission.Origin)"
+                        + "(?!internal.(composed|work|operator|time|store.Unavailable)"
                         + "|RedisLock$|ReactiveRedisLocks$).*")
                 .check(MAIN);
     }

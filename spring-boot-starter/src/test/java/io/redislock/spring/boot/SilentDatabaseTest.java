@@ -2,6 +2,11 @@ package io.redislock.spring.boot;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.internal.time.Time;
+import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.Engine;
+import io.redislock.testsupport.Await;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
@@ -9,11 +14,6 @@ import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.FutureTask;
-
-import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.reactor.internal.time.Time;
-import io.redislock.reactor.internal.work.WorkScope;
-import io.redislock.testsupport.Await;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -79,7 +79,8 @@ class SilentDatabaseTest extends TransactionFixture {
             }
             Object result = method.invoke(locks, arguments);
             return !method.getName().equals("acquireOrFail") ? result : Mono.deferContextual(context ->
-                    ((Mono<?>) result).doOnNext(lock -> WorkScope.ofAcquisition(context).servedBy(capturing)));
+                    ((Mono<?>) result).doOnNext(lock -> CallContext.of(context).acquiringFor()
+                            .servedBy(Engine.absent(capturing, () -> false), false)));
         });
     }
 

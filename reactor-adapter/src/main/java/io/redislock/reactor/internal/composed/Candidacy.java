@@ -9,6 +9,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.operator.Backoff;
 import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.GuardedWork;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
@@ -23,8 +24,6 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.util.Logger;
 import reactor.util.Loggers;
-import reactor.util.context.Context;
-import reactor.util.context.ContextView;
 import reactor.util.retry.Retry;
 
 /**
@@ -63,14 +62,6 @@ public final class Candidacy {
                         "The leader of {} has no fencing token: the Redis user lacks the permissions for fenced locks",
                         WireText.shown(key))))
                 .onErrorResume(IllegalArgumentException.class, unsupported -> unfenced);
-    }
-
-    /** Tells the candidate that makes an acquisition with this context, if any, whether its locks are closing. */
-    public static void endWhen(ContextView acquisition, BooleanSupplier closing) {
-        acquisition.<Term>getOrEmpty(Term.class).ifPresent(term -> {
-            term.closing = closing;
-            term.tooLate = closing.getAsBoolean();
-        });
     }
 
     /** See {@link ReactiveRedisLocks#whileLeader(String, LockOptions, Function)}. */
@@ -116,14 +107,19 @@ public final class Candidacy {
         /** The acquisition for the work of this term. Waits for as long as another candidate leads. */
         public Mono<RedisLock> elected() {
             return Mono.deferContextual(context -> {
-                WorkScope work = Objects.requireNonNull(WorkScope.ofAcquisition(context), "around work");
-                work.markTerm();
+                WorkScope work = Objects.requireNonNull(CallContext.of(context).acquiringFor(), "around work");
+                work.markTerm(this::served);
                 scope = work;
                 return due.flatMap(now -> acquisition); // not then(), which drops a value on a cancel
-            }).contextWrite(Context.of(Term.class, this)).doOnNext(won -> lock = won).onErrorResume(this::failed);
+            }).doOnNext(won -> lock = won).onErrorResume(this::failed);
         }
 
-        /** Closed locks refuse at once, so without a pause a caller that always stands again would spin. */
+        private void served(BooleanSupplier locksAreClosing) {
+            closing = locksAreClosing;
+            tooLate = locksAreClosing.getAsBoolean();
+        }
+
+        /** Closed locks refuse at once, so without a pause a caller that always tries again would spin. */
         private Mono<RedisLock> failed(Throwable failure) {
             if (failedElections == 0 && isLoss(failure) && !isClosed(failure)) {
                 LOG.warn("The election for {} failed and is retried: {}", WireText.shown(key),

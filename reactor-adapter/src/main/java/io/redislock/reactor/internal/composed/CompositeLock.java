@@ -41,7 +41,7 @@ final class CompositeLock implements RedisLock, WorkContext {
     static Mono<Boolean> onAll(List<RedisLock> parts, Function<RedisLock, Mono<Boolean>> command) {
         List<Mono<Boolean>> commands = parts.stream().map(command).toList();
         return Mono.defer(() -> Flux.range(1, commands.size())
-                .flatMap(fromEnd -> commands.get(commands.size() - fromEnd).materialize(), SeveralKeys.MOST_KEYS, 1)
+                .flatMap(fromEnd -> commands.get(commands.size() - fromEnd).materialize(), Integer.MAX_VALUE, 1)
                 .collectList()
                 .flatMapIterable(outcomes -> outcomes)
                 .<Boolean>dematerialize()

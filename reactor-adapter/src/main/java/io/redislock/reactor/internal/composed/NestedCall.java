@@ -31,7 +31,7 @@ public record NestedCall(Object issuer, LockKey key, LockOptions options) {
             + " its own reader. Take the write lock first, or after the read lock is released";
 
     /**
-     * A claim on an enclosing lease; {@code null} when the call has to acquire the key itself.
+     * A handle on an enclosing lease; {@code null} when the call has to acquire the key itself.
      *
      * @throws IllegalStateException when the enclosing lease cannot serve this call
      * @throws LockLostException when the lease that it would join is lost

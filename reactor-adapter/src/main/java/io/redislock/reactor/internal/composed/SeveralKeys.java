@@ -3,16 +3,16 @@ package io.redislock.reactor.internal.composed;
 import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.LockOptions;
-import io.redislock.internal.lease.LeaseClock;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
-import io.redislock.reactor.internal.overload.Admission.Origin;
 import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.CallerSignals;
+import io.redislock.reactor.internal.work.Engine;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;
@@ -64,7 +64,7 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
     private final List<Part> parts = new ArrayList<>();
     private final Sinks.One<RedisLock> outcome = Sinks.one();
     private volatile Context context = Context.empty();
-    /** None until the engine has shown itself, because other locks would not report that a key is waited for. */
+    /** None until an {@link Engine} serves a part: other locks would not report that a key is waited for. */
     private volatile LongSupplier spareCalls = () -> 0;
     private boolean settled;
 
@@ -94,11 +94,6 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
     /** The lock of each key, in the order of the keys, for what {@link #acquireOrFail} has emitted. */
     public static Map<String, RedisLock> parts(RedisLock all) {
         return ((CompositeLock) all).byKey();
-    }
-
-    /** The part that an acquisition with this context is for; {@code null} for a single key. */
-    public static @Nullable Part partOf(ContextView acquisition) {
-        return acquisition.getOrDefault(Part.class, null);
     }
 
     @Override
@@ -202,7 +197,7 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
     }
 
     /** The acquisition of one key. It takes a lock even after a cancel, so that it is released. */
-    public final class Part implements CoreSubscriber<RedisLock> {
+    private final class Part implements CoreSubscriber<RedisLock>, CallContext.Part {
 
         private final int index;
         private final Context ofPart;
@@ -214,7 +209,7 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
 
         private Part(int index) {
             this.index = index;
-            this.ofPart = (index == 0 ? context : context.put(Origin.class, Origin.RUNNING_WORK)).put(Part.class, this);
+            this.ofPart = CallContext.asPart(index == 0 ? context : CallContext.withPriority(context), this);
         }
 
         private void ask() {
@@ -226,18 +221,15 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
             }
         }
 
-        /**
-         * The engine serves this part, and will call {@link #waits}.
-         *
-         * @param spare how many calls it can take at present without crowding out others
-         */
-        public void servedBy(LeaseClock clock, LongSupplier spare) {
+        @Override
+        public void servedBy(Engine engine) {
             served = true;
-            budget.begin(clock);
-            spareCalls = spare;
+            budget.begin(engine.time());
+            spareCalls = engine.spareCalls();
         }
 
-        /** The wait for the key begins. Another thread may have ended it already, and then asks for no more keys. */
+        /** Another thread may have ended the wait already, and then asks for no more keys. */
+        @Override
         public void waits() {
             ifCounted(steps -> {
                 if (lock == null) {
@@ -246,7 +238,7 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
             });
         }
 
-        /** Releases all parts, and then ends the whole acquisition as this does: empty or with an error. */
+        @Override
         public void giveUpAll(Mono<?> with) {
             change(steps -> giveUp(with, steps));
         }

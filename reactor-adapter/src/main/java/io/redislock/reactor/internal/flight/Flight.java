@@ -6,10 +6,9 @@ import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.composed.WaitBudget;
-import io.redislock.reactor.internal.overload.Admission;
 import io.redislock.reactor.internal.work.BlockedThread;
+import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.GuardedWork;
-import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -19,7 +18,6 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
-import reactor.util.context.Context;
 
 /**
  * One {@code withLock} for all callers in this instance that have missed a key. It is nobody's subscription, so nothing
@@ -92,7 +90,7 @@ final class Flight<T> {
     }
 
     private Mono<T> locked(LockOptions options, boolean nested) {
-        return call.locked(options, this::work).contextWrite(context -> WorkScope.detached(context, nested));
+        return call.locked(options, this::work).contextWrite(context -> CallContext.detached(context, nested));
     }
 
     private Mono<T> work(RedisLock acquired) {
@@ -117,7 +115,7 @@ final class Flight<T> {
         return isClosed() ? Mono.empty()
                 : locked(WaitBudget.endless(call.options()), rest.stream().anyMatch(Passenger::isNested))
                         // Its callers are admitted, and may have filled the limit.
-                        .contextWrite(Context.of(Admission.Origin.class, Admission.Origin.RUNNING_WORK));
+                        .contextWrite(CallContext::withPriority);
     }
 
     private LockNotAcquiredException busy(Duration waited) {

@@ -7,6 +7,7 @@ import io.redislock.reactor.internal.holding.Signals;
 import io.redislock.reactor.internal.overload.Admission;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Time;
+import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -42,8 +43,8 @@ public final class Flights {
     <T> Mono<T> serve(SingleFlight<T> call, LockKey key) {
         return signals.scheduled(key, Mono.deferContextual(context -> {
             // Asked now: a blocking function is recognized by its thread, which the lookup may leave.
-            WorkScope enclosing = WorkScope.around(context);
-            boolean nested = WorkScope.encloses(context);
+            WorkScope enclosing = CallContext.of(context).enclosing();
+            boolean nested = CallContext.of(context).isNested();
             return call.orElse(Mono.defer(() -> holds(enclosing, key) ? call.ownKey()
                     : missed(call, key, nested).onErrorResume(failure -> isRefusal(failure, nested),
                             refusal -> closing.refusal(nested ? null : enclosing, refusal))));

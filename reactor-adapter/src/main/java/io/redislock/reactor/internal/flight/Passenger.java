@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.flight;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.composed.WaitBudget;
 import io.redislock.reactor.internal.overload.Admission;
+import io.redislock.reactor.internal.work.CallContext;
 import java.time.Duration;
 import java.util.function.Consumer;
 import reactor.core.Disposable;
@@ -54,7 +55,8 @@ final class Passenger<T> {
      */
     Disposable admit(LockKey key, int ahead) {
         Admission admission = flights.admission;
-        Admission.Slot slot = admission.admit(key, call.options(), Admission.Origin.of(context(), nested), ahead);
+        Admission.Origin origin = Admission.Origin.ofAcquisition(nested || CallContext.of(context()).priority());
+        Admission.Slot slot = admission.admit(key, call.options(), origin, ahead);
         return () -> admission.end(slot);
     }
 

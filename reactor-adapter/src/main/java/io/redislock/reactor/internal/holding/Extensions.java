@@ -15,7 +15,7 @@ import io.redislock.reactor.internal.store.Outages.Call;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Log;
-import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.reactor.internal.work.CallContext;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -84,7 +84,7 @@ final class Extensions {
             return null;
         }
         Duration longest = options.maxHold()
-                .filter(maxHold -> maxHold.compareTo(expiry) > 0 && !WorkScope.isTerm(acquisition))
+                .filter(maxHold -> maxHold.compareTo(expiry) > 0 && !CallContext.of(acquisition).isForTerm())
                 .orElse(expiry);
         return new Fencing(token, Collections.max(List.of(longest.multipliedBy(2), retention)));
     }

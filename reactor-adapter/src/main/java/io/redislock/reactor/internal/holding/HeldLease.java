@@ -197,8 +197,9 @@ public final class HeldLease extends OwnedLease {
 
     /** Why the lock was lost, also when only the release found out. */
     public Optional<LockLoss> loss() {
-        return isRevoked() ? Optional.of(REVOKED)
-                : lease().loss().or(() -> Optional.ofNullable(release).map(HolderRelease::foundLoss));
+        Optional<LockLoss> known = isRevoked() ? Optional.of(REVOKED) : lease().loss();
+        HolderRelease begun = release;
+        return known.isPresent() || begun == null ? known : Optional.ofNullable(begun.foundLoss());
     }
 
     /** Another lease of this process holds the key now. */

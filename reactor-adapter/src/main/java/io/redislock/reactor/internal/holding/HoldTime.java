@@ -65,7 +65,8 @@ public final class HoldTime extends Deadline {
     /** What is left until the deadline or the end of the longest hold; zero when it is not held. */
     public Duration remaining() {
         Duration remaining = held.lease().remaining();
-        Duration holdLeft = held.options().maxHold().map(maxHold -> maxHold.minus(counted())).orElse(null);
+        Duration maxHold = held.options().maxHold().orElse(null);
+        Duration holdLeft = maxHold == null ? null : maxHold.minus(counted());
         if (holdLeft == null || remaining.compareTo(holdLeft) < 0) {
             return remaining;
         }

@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.LockLoss;
 import io.redislock.reactor.internal.work.Activity;
+import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -47,7 +48,7 @@ public final class ReentrantHolders extends Closing.Pending {
 
     /** The lease goes to the call with this context. */
     void grantTo(ContextView acquisition) {
-        first.work = WorkScope.ofAcquisition(acquisition);
+        first.work = CallContext.of(acquisition).acquiringFor();
         if (first.isTerm()) {
             updateDrain();
         }
@@ -138,7 +139,7 @@ public final class ReentrantHolders extends Closing.Pending {
         /** A holder for the nested call with this context; {@code null} once this one has ended. */
         public @Nullable Holder join(ContextView acquisition) {
             Holder nested = new Holder();
-            nested.work = WorkScope.ofAcquisition(acquisition);
+            nested.work = CallContext.of(acquisition).acquiringFor();
             nested.left = Sinks.empty();
             synchronized (ReentrantHolders.this) {
                 if (!isOpen()) {

@@ -8,7 +8,6 @@ import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Exceptions;
-import reactor.util.context.ContextView;
 
 /**
  * Decides which calls this process takes on, and in which order their commands go to Redis.
@@ -32,9 +31,9 @@ public final class Admission {
     public enum Origin {
         NEW_WORK, RUNNING_WORK, QUERY;
 
-        /** The origin of an acquisition. A call for several keys puts it in the context once it holds one of them. */
-        public static Origin of(ContextView context, boolean nested) {
-            return nested ? RUNNING_WORK : context.<Origin>getOrEmpty(Origin.class).orElse(NEW_WORK);
+        /** @param begun whether the caller holds locks already, or was admitted before */
+        public static Origin ofAcquisition(boolean begun) {
+            return begun ? RUNNING_WORK : NEW_WORK;
         }
     }
 

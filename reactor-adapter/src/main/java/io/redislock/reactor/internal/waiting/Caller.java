@@ -11,7 +11,7 @@ import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.Leases;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.overload.Admission;
-import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.reactor.internal.work.CallContext;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -70,8 +70,9 @@ abstract class Caller {
      */
     boolean admit(CoreSubscriber<? super HeldLease> actual, int waiting) {
         subscriber = actual;
-        nested = WorkScope.encloses(context());
-        candidate = WorkScope.isTerm(context());
+        CallContext call = CallContext.of(context());
+        nested = call.isNested();
+        candidate = call.isForTerm();
         try {
             slot = environment.admission().admit(key, options, origin(), waiting);
             return true;
@@ -112,7 +113,7 @@ abstract class Caller {
     }
 
     Admission.Origin origin() {
-        return Admission.Origin.of(context(), nested);
+        return Admission.Origin.ofAcquisition(nested || CallContext.of(context()).priority());
     }
 
     /** Whether it is a candidate for leader. */

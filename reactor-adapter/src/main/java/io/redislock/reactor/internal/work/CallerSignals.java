@@ -52,7 +52,7 @@ public final class CallerSignals<T> implements CoreSubscriber<T>, Subscription {
 
     private Scheduler inPlaceOf(Scheduler configured, @Nullable String key) {
         Scheduler unblocked = BlockedThread.unblocked(configured, BlockedThread.levelOf(context), context);
-        WorkScope work = WorkScope.ofAcquisition(context);
+        WorkScope work = CallContext.of(context).acquiringFor();
         return work == null || key == null ? unblocked : new ForGrant(unblocked, work, key);
     }
 

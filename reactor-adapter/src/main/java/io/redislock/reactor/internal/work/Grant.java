@@ -11,7 +11,7 @@ public interface Grant extends RedisLock {
 
     LockKey lockKey();
 
-    /** Those that the lease was acquired with, whichever claim on it this is. */
+    /** Those that the lease was acquired with, whichever of its holders this is. */
     LockOptions options();
 
     /** Identifies the locks instance. */
@@ -20,6 +20,6 @@ public interface Grant extends RedisLock {
     /** The lock is put to use, so {@link LockOptions#holdAtLeast} applies, and any suspended limits begin. */
     void onUsed();
 
-    /** A claim on the lease for the nested call with this context; {@code null} once this one is released. */
+    /** A handle on the lease for the nested call with this context; {@code null} once this one is released. */
     @Nullable Grant join(ContextView acquisition);
 }

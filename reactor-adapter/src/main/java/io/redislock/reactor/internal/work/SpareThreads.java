@@ -1,6 +1,5 @@
 package io.redislock.reactor.internal.work;
 
-import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.Iterator;
@@ -26,7 +25,7 @@ import reactor.util.Loggers;
  */
 final class SpareThreads implements Scheduler {
 
-    private static final Logger LOG = Loggers.getLogger(RedisLock.class);
+    private static final Logger LOG = Loggers.getLogger("io.redislock.reactor.RedisLock");
     /** Bridges the gaps between nested calls, each of which would otherwise pay for a new thread. */
     private static final Duration LINGER = Duration.ofMillis(100);
     private static final Duration RETRY = Duration.ofSeconds(1);

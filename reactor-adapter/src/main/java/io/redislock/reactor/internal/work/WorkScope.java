@@ -12,6 +12,8 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
@@ -37,9 +39,6 @@ import reactor.util.context.ContextView;
  */
 public final class WorkScope {
 
-    /** Acquiring has a key of its own, because a bare {@code acquire} inside the work sees the scope too. */
-    private enum Key { ACQUIRING, FOR_RUNNING_WORK }
-
     /** Another implementation of the locks may be a test's, which runs on virtual time. */
     private static final Time UNSERVED = Time.of(LeaseClock.system());
 
@@ -49,7 +48,7 @@ public final class WorkScope {
     /** Set before the lock is asked for, so every thread that gets the outcome sees it. */
     private Time time = UNSERVED;
     private volatile @Nullable Grants grants;
-    private volatile boolean term;
+    private volatile @Nullable Consumer<BooleanSupplier> term;
     private volatile @Nullable List<Activity> atRevocation;
     private @Nullable Runnable onEnd;
     private @Nullable Disposable enclosingHold;
@@ -58,7 +57,7 @@ public final class WorkScope {
 
     /** @param caller the context of the call, which may be that of work under another lock */
     public WorkScope(ContextView caller) {
-        this.outer = firstRunning(currentOrBlocking(caller));
+        this.outer = firstRunning(CallContext.of(caller).workOrBlocking());
     }
 
     /** The innermost scope of this context, which may have ended; {@code null} outside any. */
@@ -66,58 +65,24 @@ public final class WorkScope {
         return context.getOrDefault(WorkScope.class, null);
     }
 
-    /** As {@link #current}, or else the scope of the blocking function that is running on this thread. */
-    public static @Nullable WorkScope currentOrBlocking(ContextView context) {
-        WorkScope scope = current(context);
-        return scope == null ? BlockedThread.scopeOfThisThread() : scope;
-    }
-
-    /** The scope that an acquisition with this context is for; {@code null} for a bare {@code acquire}. */
-    public static @Nullable WorkScope ofAcquisition(ContextView context) {
-        return context.getOrDefault(Key.ACQUIRING, null);
-    }
-
-    /** The innermost running work that an acquisition with this context comes from; {@code null} if there is none. */
-    public static @Nullable WorkScope around(ContextView acquisition) {
-        WorkScope own = ofAcquisition(acquisition);
-        return firstRunning(own == null ? currentOrBlocking(acquisition) : own.outer);
-    }
-
-    /** Whether a call with this context, on this thread, is part of running work. A leader's next job is not. */
-    public static boolean encloses(ContextView context) {
-        WorkScope scope = around(context);
-        while (scope != null && scope.term) {
-            scope = firstRunning(scope.outer);
-        }
-        return scope != null || BlockedThread.scopeOfThisThread() != null || context.hasKey(Key.FOR_RUNNING_WORK);
+    public boolean isTerm() {
+        return term != null;
     }
 
     /**
-     * The context for a call that neither keeps the caller's locks nor ends with them.
+     * This is the term of a leader, which is not expected to end by itself.
      *
-     * @param forRunningWork whether running work waits for the call, so that a drain must admit it
+     * @param served is given a test for whether the locks are closing, each time that they are asked for this lock
      */
-    public static Context detached(Context caller, boolean forRunningWork) {
-        Context outside = caller.delete(WorkScope.class).delete(Key.ACQUIRING);
-        return forRunningWork ? outside.put(Key.FOR_RUNNING_WORK, true) : outside;
+    public void markTerm(Consumer<BooleanSupplier> served) {
+        term = served;
     }
 
-    /** Whether an acquisition with this context is that of a candidate for leader. */
-    public static boolean isTerm(ContextView acquisition) {
-        WorkScope own = ofAcquisition(acquisition);
-        return own != null && own.term;
+    @Nullable WorkScope outer() {
+        return outer;
     }
 
-    public boolean isTerm() {
-        return term;
-    }
-
-    /** This is the term of a leader, which is not expected to end by itself. */
-    public void markTerm() {
-        term = true;
-    }
-
-    private static @Nullable WorkScope firstRunning(@Nullable WorkScope innermost) {
+    static @Nullable WorkScope firstRunning(@Nullable WorkScope innermost) {
         WorkScope scope = innermost;
         while (scope != null && !scope.isRunning()) {
             scope = scope.outer;
@@ -125,14 +90,18 @@ public final class WorkScope {
         return scope;
     }
 
-    /** The context for acquiring the lock. Unlike an interface on the handle, it passes through any decorator. */
+    /** The context for acquiring the lock. */
     public Context acquiring(Context caller) {
-        return caller.put(Key.ACQUIRING, this);
+        return CallContext.acquiring(caller, this);
     }
 
-    /** Records the timers of the locks that the work has asked for its lock. */
-    public void servedBy(Time locks) {
-        time = locks;
+    /** These locks were asked for the lock of this work. */
+    public void servedBy(Engine engine, boolean nested) {
+        time = engine.time();
+        Consumer<BooleanSupplier> candidate = term;
+        if (candidate != null) {
+            candidate.accept(() -> engine.closing().refusesLock(nested));
+        }
     }
 
     /** For timers that belong to this work. */
@@ -167,8 +136,7 @@ public final class WorkScope {
 
     /** The context of the work. */
     public Context within(Context caller) {
-        return WorkContext.of(Objects.requireNonNull(lock, "running"), caller.delete(Key.FOR_RUNNING_WORK))
-                .put(WorkScope.class, this);
+        return CallContext.within(WorkContext.of(Objects.requireNonNull(lock, "running"), caller), this);
     }
 
     /**

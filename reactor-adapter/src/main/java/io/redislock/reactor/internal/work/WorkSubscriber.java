@@ -66,7 +66,7 @@ final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
             lock = acquired;
             acquiring = null;
             wanted = !cancelled;
-            scope.begin(acquired, () -> release(acquired));
+            scope.begin(acquired, this::release);
             if (finishOnCancel) {
                 scope.holdEnclosing(); // under the monitor: the next cancel is ignored, yet would release them
             }
@@ -78,9 +78,13 @@ final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
         callWork(() -> {
             scope.useGrants();
             // Before the work is called: a subscriber in the work would come first, and could delay the loss.
-            acquired.lost().subscribe(loss -> lost(new LockLostException(acquired.key(), loss)), this::lost);
+            acquired.lost().subscribe(loss -> lost(new LockLostException(held().key(), loss)), this::lost);
             Flux.<T>defer(() -> called(acquired)).contextWrite(scope::within).subscribe(this);
         });
+    }
+
+    private RedisLock held() {
+        return Objects.requireNonNull(lock, "acquired");
     }
 
     private Flux<T> called(RedisLock acquired) {
@@ -216,7 +220,8 @@ final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
         }
     }
 
-    private void release(RedisLock held) {
+    private void release() {
+        RedisLock held = held();
         Mono<Boolean> release = held.release();
         (completedOn == Thread.currentThread() ? WorkEnd.ON_THIS_THREAD.followedBy(release) : release)
                 .subscribe(null, this::signal, () -> signal(GuardedWork.lossOf(held)), currentContext());

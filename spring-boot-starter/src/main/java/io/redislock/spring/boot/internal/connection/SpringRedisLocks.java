@@ -11,10 +11,11 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
-import io.redislock.reactor.internal.composed.Candidacy;
 import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Time;
+import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.Engine;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.transaction.EnclosingTransactions;
 import java.time.Duration;
@@ -206,11 +207,10 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     private <T> Mono<T> notReached(String key, @Nullable LockOptions acquiring) {
         LockKey.of("", key);
         return Mono.deferContextual(context -> {
-            WorkScope work = WorkScope.ofAcquisition(context);
+            WorkScope work = CallContext.of(context).acquiringFor();
             if (work != null) {
-                work.servedBy(Time.SYSTEM);
+                work.servedBy(Engine.absent(Time.SYSTEM, () -> !connection.isRunning()), false);
             }
-            Candidacy.endWhen(context, () -> !connection.isRunning());
             String closed = connection.isRunning() ? "" : ", and " + Unavailable.CLOSED;
             LockUnavailableException failure = new LockUnavailableException(key,
                     "The lock " + WireText.shown(key) + " is unavailable: Redis at " + connection.address()

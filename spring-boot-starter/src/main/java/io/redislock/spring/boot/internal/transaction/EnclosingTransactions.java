@@ -4,6 +4,7 @@ import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.advice.Tether;
 import io.redislock.spring.boot.internal.coroutine.RunningCoroutines;
@@ -88,7 +89,7 @@ public final class EnclosingTransactions {
 
     /** A nested call joins the lease or has its own warning, so only the place of the outer call matters. */
     private boolean isHeldAround(ContextView context, String key) {
-        WorkScope enclosing = WorkScope.around(context);
+        WorkScope enclosing = CallContext.of(context).enclosing();
         return enclosing != null && !enclosing.grantsOf(LockKey.of(keyPrefix, key)).isEmpty();
     }
 }

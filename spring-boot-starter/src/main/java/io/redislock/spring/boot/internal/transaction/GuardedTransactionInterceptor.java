@@ -1,13 +1,13 @@
 package io.redislock.spring.boot.internal.transaction;
 
-import java.lang.reflect.AccessibleObject;
-import java.lang.reflect.Method;
-
+import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.advice.ResultType;
 import io.redislock.spring.boot.internal.advice.Tether;
 import io.redislock.spring.boot.internal.coroutine.ConditionalFlow;
 import io.redislock.spring.boot.internal.coroutine.CoroutineAdvice;
+import java.lang.reflect.AccessibleObject;
+import java.lang.reflect.Method;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
@@ -49,7 +49,7 @@ public final class GuardedTransactionInterceptor implements MethodInterceptor {
             return result;
         }
         if (type.isFlow()) {
-            return ConditionalFlow.of(result, context -> WorkScope.currentOrBlocking(context) != null,
+            return ConditionalFlow.of(result, context -> CallContext.of(context).workOrBlocking() != null,
                     flow -> Flux.deferContextual(context -> call.guard(flow, type, context)));
         }
         Publisher<Object> transaction = type.adapter().toPublisher(result);
@@ -79,7 +79,7 @@ public final class GuardedTransactionInterceptor implements MethodInterceptor {
         }
 
         Publisher<Object> guard(Publisher<Object> transaction, ResultType type, ContextView context) {
-            WorkScope scope = WorkScope.currentOrBlocking(context);
+            WorkScope scope = CallContext.of(context).workOrBlocking();
             if (scope == null) {
                 return transaction;
             }
