@@ -11,7 +11,7 @@ import org.jspecify.annotations.Nullable;
 /** One wait for a series of acquisitions. It begins with the first, because only the engine has the clock. */
 public final class WaitBudget {
 
-    /** To ask, for a rival to give a key back, and to ask again; and one more, because round trips vary. */
+    /** Round trips that a conflict costs: our attempt, the rival's release, our retry, and one to spare. */
     private static final int STEPS_OF_A_WAIT = 4;
     /** Near the server, the work for many keys takes longer than the round trip that one key has shown. */
     private static final long SHORTEST_STEP_NANOS = Duration.ofMillis(10).toNanos();

@@ -38,7 +38,7 @@ import reactor.util.context.Context;
  * <pre>
  *   the event loop's turn ends      unless it has only renewals, which a timer thread adds one by one
  *   1% of its timeout has passed    for those, and so that commands time out although the event loop is blocked
- *   the next command does not fit   it is full, or that has another timeout or kind, or is sent alone
+ *   the next command does not fit   the batch is full, or the command has another timeout or kind, or goes alone
  * </pre>
  * The commands behave as those of the {@link LockStore}, but one that was sent with others cannot be withdrawn.
  */

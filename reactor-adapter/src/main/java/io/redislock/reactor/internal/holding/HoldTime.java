@@ -77,7 +77,10 @@ public final class HoldTime extends Deadline {
         return holdLeft;
     }
 
-    /** For how long a release leaves the key; not at all if no subscriber got the lock, so that no work ran. */
+    /**
+     * For how long the key must stay after a release: the rest of {@code holdAtLeast}, or of the lease if revoked work
+     * may still be running. Not positive if the key can be deleted, as when no subscriber ever got the lock.
+     */
     Duration leaveFor() {
         if (!used) {
             return Duration.ZERO;

@@ -80,7 +80,10 @@ public final class HolderRelease {
         }
     }
 
-    /** Waits for the event loop to end its task, which may block. Then the key is released without it. */
+    /**
+     * Hands the lease on once the event loop has finished its present task, in which a {@code doFinally} of the work
+     * may still run. That task may block, so after a while the key is released instead.
+     */
     private final class HandOff extends Deadline {
 
         private final AtomicBoolean decided = new AtomicBoolean();
@@ -137,7 +140,7 @@ public final class HolderRelease {
         Objects.requireNonNull(next.shared(), "handed on").confirm(this);
     }
 
-    /** There is an outcome for the release of a lock that was handed on. */
+    /** An ownership check, or the last holder's release, has decided the outcome for a lock that was handed on. */
     void confirmed(Outcome proven) {
         conclude(proven);
         if (foundLoss != null) {

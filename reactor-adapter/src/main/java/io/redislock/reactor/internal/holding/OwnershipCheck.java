@@ -65,7 +65,7 @@ final class OwnershipCheck {
         whose().subscribe(reply -> decide(reply, seen), failure -> checkAgain(), null, held.context());
     }
 
-    /** Only reads: a lease among several is prolonged by less than it has left. */
+    /** Changes nothing. A shared key has no plain value to compare, so the lease is prolonged to 1 ms, a no-op. */
     private Mono<OwnedReply> whose() {
         OwnedKey owned = held.owned();
         Duration timeout = held.options().commandTimeout();

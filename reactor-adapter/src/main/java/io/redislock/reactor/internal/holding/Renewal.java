@@ -18,11 +18,11 @@ import java.time.Duration;
  */
 final class Renewal extends Deadline {
 
-    /** Delays are rounded up to such a part of the period. A jitter of any length would need a timer task each. */
+    /** Delays are rounded up to 1/80 of the period, so that renewals share timer queues in spite of their jitter. */
     private static final int PARTS = 80;
     /** The multiplier of Fibonacci hashing, which spreads the beats of similar keys. */
     private static final long GOLDEN_RATIO = 0x9E3779B9L;
-    /** A lease that was reserved for less than such a part of its expiry is not worth an extension. */
+    /** A lease that was reserved for less than 1/50 of its expiry is not worth an extension. */
     private static final int NEGLIGIBLE_PART = 50;
     private static final Log LOG = Log.of("io.redislock.reactor.RedisLock");
 
@@ -65,6 +65,7 @@ final class Renewal extends Deadline {
         }
     }
 
+    /** A delay near the period is rounded, and joins the queue for that length. Shorter ones are rare, and exact. */
     private void plan(Duration delay) {
         long period = schedule().period().toNanos();
         long early = period - delay.toNanos();

@@ -15,7 +15,7 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
-/** Waits until the replicas that its options require have an acquisition or extension that was just answered. */
+/** Waits until an acquisition or extension that Redis has just answered has reached the required replicas. */
 public final class ReplicaWait {
 
     private static final Duration SHORTEST_EXPIRY = Duration.ofMillis(1);

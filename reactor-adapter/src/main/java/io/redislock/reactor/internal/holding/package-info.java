@@ -1,4 +1,7 @@
-/** A lease from its grant to its release: renewal, loss, handing on. Reaches waiters only by {@code LeaseEvents}. */
+/**
+ * A lease from its grant to its release: renewal, loss and hand-off. Start with {@code HeldLease}, which gives each of
+ * its parts an {@code OwnedLease} to read. Waiters are reached only through {@code LeaseEvents}.
+ */
 @NullMarked
 package io.redislock.reactor.internal.holding;
 

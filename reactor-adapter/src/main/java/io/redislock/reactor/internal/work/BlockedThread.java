@@ -73,7 +73,10 @@ public final class BlockedThread {
         return blocking == null ? wanted : ThreadKind.of(blocking.thread).at(level);
     }
 
-    /** Zero unless a function waits for this call; otherwise the first level above that no such function is on. */
+    /**
+     * Chooses the pool of spare threads for a call: level zero if no blocking function waits for it, and otherwise the
+     * lowest level from one upwards on which none of the waiting functions runs.
+     */
     static int levelOf(ContextView call) {
         if (find(call, blocked -> true) == null) {
             return 0;

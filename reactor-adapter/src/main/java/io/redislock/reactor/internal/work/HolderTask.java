@@ -70,7 +70,7 @@ final class HolderTask implements Disposable {
         return this;
     }
 
-    /** Must not dispose its own place: {@code boundedElastic} would take this thread for idle. */
+    /** Must not dispose its own scheduled task: {@code boundedElastic} would then consider this thread idle. */
     private void runOnScheduler() {
         if (settle(onSpare)) {
             run();
