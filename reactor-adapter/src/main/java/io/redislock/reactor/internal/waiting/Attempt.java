@@ -143,12 +143,8 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
     /** Reports to the entry how a command ends that had no answer in time. */
     void observe(StoreFailure unanswered) {
         unanswered.lateReply().subscribe(late ->
-                answered(new Answer<>((AcquireReply) late.reply(), late.resent(), late.origin())));
+                entry.answered(this, new Answer<>((AcquireReply) late.reply(), late.resent(), late.origin())));
         unanswered.over().subscribe(null, null, () -> entry.onWaiting((waiting, now) -> waiting.over(this, now)));
-    }
-
-    private void answered(Answer<AcquireReply> answer) {
-        entry.onWaiting((waiting, now) -> waiting.answered(this, answer, now));
     }
 
     @Override
@@ -162,7 +158,7 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
             entry.environment().signals().outages().succeeded(Call.ATTEMPT);
         }
         leave();
-        answered(answer);
+        entry.answered(this, answer);
     }
 
     @Override

@@ -1,11 +1,13 @@
 package io.redislock.reactor.internal.waiting;
 
 import io.redislock.internal.lease.Validity;
+import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.HolderRelease;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.queue.Turn;
+import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Unavailable;
 import java.time.Duration;
 import java.util.List;
@@ -162,6 +164,15 @@ final class LockEntry extends Closing.Pending {
     }
 
     // ---- the server -----------------------------------------------------------------------------------------------
+
+    /** Every acquisition comes through here, so it saves the second lambda of {@link #onWaiting}. */
+    void answered(Attempt attempt, Answer<AcquireReply> answer) {
+        on(now -> {
+            if (waiting != null) {
+                waiting.answered(attempt, answer, now);
+            }
+        });
+    }
 
     /** The key has changed. */
     void changed() {
