@@ -37,12 +37,13 @@ final class DefaultFencedWrites implements FencedWrites {
     private final @Nullable Scheduler scheduler;
     private final Mono<Void> closing;
     private final Supplier<Duration> timeout;
-    private final Outages outages = new Outages(Time.SYSTEM, Log.of(FencedWrites.class), "Fenced writes fail: {}",
-            "Fenced writes succeed again");
+    private final Outages outages;
 
     private DefaultFencedWrites(LettuceFencedStore store, @Nullable Scheduler scheduler, Supplier<Duration> timeout) {
         this.timeout = timeout;
         this.store = store;
+        this.outages = new Outages(Time.SYSTEM, Log.of(FencedWrites.class), "Fenced writes fail: {}",
+                "Fenced writes succeed again", store::serverOf);
         this.scheduler = scheduler;
         Disposable retained = THREADS.retain();
         this.closing = new MonoSignalOn<>(
@@ -100,7 +101,8 @@ final class DefaultFencedWrites implements FencedWrites {
     }
 
     private Mono<Boolean> accepted(DestinationKey destination, Mono<FencedReply> writing) {
-        Mono<Boolean> accepted = outages.observe(Call.WRITE, writing).map(reply -> reply == FencedReply.ACCEPTED)
+        Mono<Boolean> accepted = outages.observe(Call.WRITE, destination.onTheWire(), writing)
+                .map(reply -> reply == FencedReply.ACCEPTED)
                 .onErrorMap(StoreFailure.class, failure -> unavailable(destination, failure));
         return CallerSignals.publishedOn(scheduler, new MonoSignalOn<>(accepted, THREADS));
     }

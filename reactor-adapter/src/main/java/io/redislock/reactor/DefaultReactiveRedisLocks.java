@@ -22,6 +22,7 @@ import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.operator.MonoSignalOn;
 import io.redislock.reactor.internal.overload.Admission;
+import io.redislock.reactor.internal.overload.Windowed;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.Outages;
 import io.redislock.reactor.internal.time.Time;
@@ -66,7 +67,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.store = store;
         this.time = Time.of(clock);
         this.closing = new Closing(time);
-        Outages outages = Outages.ofLocks(time);
+        Outages outages = Outages.ofLocks(time,
+                key -> store instanceof Windowed servers ? servers.window(lockKey(key)) : store);
         LockListener listener = new SafeListener(settings.listeners(), outages);
         Admission admission = new Admission(store, settings.maxPending(), listener);
         this.signals = new Signals(time, signalOn, listener, outages, closing, admission);

@@ -79,7 +79,7 @@ final class LowLevelOperations {
 
         @Override
         public Mono<Boolean> run() {
-            return Mono.deferContextual(context -> reported(Call.WRITE, sent(context))
+            return Mono.deferContextual(context -> reported(Call.WRITE, key, sent(context))
                     .map(answer -> taken(key, answer))
                     .onErrorMap(StoreFailure.class, failure -> {
                         failure.lateReply()
@@ -161,7 +161,7 @@ final class LowLevelOperations {
 
         @Override
         public Mono<Boolean> run() {
-            return reported(Call.UPKEEP, ifOpen(key, store.release(key, value, timeout)))
+            return reported(Call.UPKEEP, key, ifOpen(key, store.release(key, value, timeout)))
                     .map(answer -> released(key, answer))
                     .doOnNext(done -> changedHere(key, done))
                     .onErrorMap(failure -> Unavailable.unavailable(key, failure));
@@ -183,7 +183,7 @@ final class LowLevelOperations {
 
     Mono<Boolean> extend(LockKey key, String value, Duration expiry) {
         requireReplicasSupported();
-        return signals.scheduled(key, reported(Call.UPKEEP, ifOpen(key, Mono.defer(() -> {
+        return signals.scheduled(key, reported(Call.UPKEEP, key, ifOpen(key, Mono.defer(() -> {
             Validity ifDone = Validity.ofCommandSentNow(clock, expiry);
             Supplier<Duration> left = clock.countdown(timeout);
             return store.extend(key, value, expiry, timeout).flatMap(answer -> {
@@ -226,7 +226,7 @@ final class LowLevelOperations {
 
         @Override
         public Mono<String> run() {
-            return reported(Call.QUERY,
+            return reported(Call.QUERY, key,
                     ifOpen(key, call.run(table.admission(), key, Origin.QUERY, (command, left) -> command)))
                     .flatMap(answer -> Mono.justOrEmpty(answer.reply()))
                     .onErrorMap(failure -> Unavailable.unavailable(key, failure));
@@ -250,8 +250,8 @@ final class LowLevelOperations {
         }
     }
 
-    private <T> Mono<T> reported(Call kind, Mono<T> call) {
-        return signals.outages().observe(kind, call);
+    private <T> Mono<T> reported(Call kind, LockKey key, Mono<T> call) {
+        return signals.outages().observe(kind, key.name(), call);
     }
 
     private <T> Mono<T> ifOpen(LockKey key, Mono<T> command) {

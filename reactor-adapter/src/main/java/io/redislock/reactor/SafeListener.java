@@ -43,7 +43,7 @@ final class SafeListener implements LockListener {
 
     @Override
     public void acquired(String name, String key, Duration waited, long attempts) {
-        outages.succeeded(Call.WRITE);
+        outages.succeeded(Call.WRITE, key);
         report(listener -> listener.acquired(name, key, waited, attempts));
     }
 
@@ -69,7 +69,7 @@ final class SafeListener implements LockListener {
 
     @Override
     public void unavailable(String name, String key, Duration waited, LockUnavailableException failure) {
-        outages.failed(failure.getCause() == null ? Call.ATTEMPT : Call.WRITE, failure); // an error reply is a cause
+        outages.failed(failure.getCause() == null ? Call.ATTEMPT : Call.WRITE, key, failure); // has an error reply
         report(listener -> listener.unavailable(name, key, waited, failure));
     }
 

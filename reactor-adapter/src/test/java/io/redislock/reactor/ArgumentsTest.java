@@ -255,7 +255,7 @@ class ArgumentsTest {
     private static RedisLock lock() {
         LeaseClock clock = LeaseClock.system();
         Closing closing = new Closing(Time.SYSTEM);
-        Outages outages = Outages.ofLocks(Time.SYSTEM);
+        Outages outages = Outages.ofLocks(Time.SYSTEM, key -> key);
         Signals signals =
                 new Signals(Time.of(clock), null, new SafeListener(List.of(), outages), outages, closing, null);
         Leases leases = new Leases(UNUSED, new OwnerTokens(new SecureRandom()), Time.of(clock), closing, signals,

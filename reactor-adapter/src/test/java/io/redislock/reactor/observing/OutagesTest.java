@@ -36,7 +36,7 @@ class OutagesTest {
         public long wallMillis() {
             return nanos.get() / 1_000_000;
         }
-    }));
+    }), key -> "one server");
 
     @AfterEach
     void end() {
@@ -46,8 +46,8 @@ class OutagesTest {
     @Test
     void causesThatLastAreLoggedOnceEvenIfTheyAlternate() {
         forTenMinutes(() -> List.of("OOM", "NOPERM").forEach(this::fail));
-        outages.succeeded(Call.WRITE);
-        outages.succeeded(Call.WRITE);
+        outages.succeeded(Call.WRITE, "key");
+        outages.succeeded(Call.WRITE, "key");
 
         assertThat(warnings()).satisfiesExactly(first -> assertThat(first).endsWith("OOM"),
                 second -> assertThat(second).endsWith("NOPERM"));
@@ -58,7 +58,7 @@ class OutagesTest {
     void flappingIsLoggedOnceAMinute() {
         forTenMinutes(() -> {
             fail("OOM");
-            outages.succeeded(Call.WRITE);
+            outages.succeeded(Call.WRITE, "key");
         });
 
         assertThat(warnings()).hasSize(10);
@@ -68,7 +68,7 @@ class OutagesTest {
     @Test
     void aCauseThatReturnsAtOnceAndStaysIsLoggedAgain() {
         fail("OOM");
-        outages.succeeded(Call.WRITE);
+        outages.succeeded(Call.WRITE, "key");
         forTenMinutes(() -> fail("OOM"));
 
         assertThat(warnings()).hasSize(2);
@@ -78,7 +78,7 @@ class OutagesTest {
     void keysAndNumbersMakeNoNewCause() {
         forTenMinutes(() -> {
             String key = Long.toString(nanos.get(), 36).replaceAll("\\d", "x");
-            outages.failed(Call.WRITE, Unavailable.unavailable(LockKey.of("", key),
+            outages.failed(Call.WRITE, "key", Unavailable.unavailable(LockKey.of("", key),
                     "no access to '" + key + "' at 10.0.0.1:" + nanos.get(), false));
         });
 
@@ -95,13 +95,13 @@ class OutagesTest {
     @Test
     void onlyACallThatAsksAsMuchEndsAnOutage() {
         fail("OOM");
-        outages.failed(Call.QUERY, "OOM");
+        outages.failed(Call.QUERY, "key", StoreFailure.withoutEffect("OOM", null));
         nanos.set(Duration.ofSeconds(1).toNanos());
-        outages.succeeded(Call.QUERY);
-        outages.succeeded(Call.UPKEEP);
+        outages.succeeded(Call.QUERY, "key");
+        outages.succeeded(Call.UPKEEP, "key");
         assertThat(outages.last()).contains(new Outage("OOM", Instant.EPOCH, Optional.empty()));
 
-        outages.succeeded(Call.WRITE);
+        outages.succeeded(Call.WRITE, "key");
         assertThat(outages.last()).contains(new Outage("OOM", Instant.EPOCH, Optional.of(Instant.ofEpochSecond(1))));
     }
 
@@ -125,7 +125,7 @@ class OutagesTest {
     void whatHasAWarningOfItsOwnIsOnlyNoted() {
         fail(Unavailable.UNREACHABLE + ": refused");
         fail(LoopWatch.BLOCKED + ", so no reply was read");
-        outages.succeeded(Call.WRITE);
+        outages.succeeded(Call.WRITE, "key");
 
         assertThat(outages.last().orElseThrow().cause()).contains("blocked");
         assertThat(logged.with("Locks are")).isEmpty();
@@ -133,8 +133,8 @@ class OutagesTest {
 
     @Test
     void closingAndOtherErrorsAreNoCause() {
-        outages.failed(Call.WRITE, Unavailable.closed(LockKey.of("", "key")));
-        outages.failed(Call.WRITE, new IllegalStateException("of the caller"));
+        outages.failed(Call.WRITE, "key", Unavailable.closed(LockKey.of("", "key")));
+        outages.failed(Call.WRITE, "key", new IllegalStateException("of the caller"));
         outages.close();
         fail("The connection was closed");
 
@@ -143,7 +143,7 @@ class OutagesTest {
     }
 
     private void fail(String message) {
-        outages.failed(Call.WRITE, StoreFailure.withoutEffect(message, null));
+        outages.failed(Call.WRITE, "key", StoreFailure.withoutEffect(message, null));
     }
 
     private void forTenMinutes(Runnable eachSecond) {

@@ -9,6 +9,7 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.FaultProxy;
 import io.redislock.testsupport.RedisCluster;
 import io.redislock.testsupport.SlotRange;
 import java.time.Duration;
@@ -93,6 +94,34 @@ class ConnectedReplicasTest {
         awaitListed(primary, replica, "offset=0,");
 
         assertLocksWork(locks, held);
+    }
+
+    @Tag("slow")
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void knownReplicaThatReconnectsWithoutASnapshotStillCounts(boolean freezes) {
+        EmbeddedRedis primary = deployment.own(EmbeddedRedis.start("repl-diskless-sync-delay 0"));
+        FaultProxy link = deployment.own(FaultProxy.to(primary));
+        EmbeddedRedis replica = deployment.own(EmbeddedRedis.start());
+        deployment.at(replica).replicaof(link.host(), link.port());
+        deployment.at(primary).set("first", "write");
+        Await.until("it has acknowledged", () -> deployment.at(primary).set("x", "y") != null
+                && deployment.at(primary).info("replication").matches("(?s).*state=online,offset=[1-9].*"));
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(primary.uri()));
+        LockOptions connected = CONNECTED.commandTimeout(Duration.ofSeconds(2));
+        assertThat(locks.acquire("before", CONNECTED).block(Await.PATIENCE)).isNotNull();
+
+        link.delayReplies(Duration.ofMillis(freezes ? 400 : 1500));
+        link.cut();
+        Await.until("it is back", () -> deployment.at(primary).info("replication").contains("state=online,offset=0,"));
+        assertThat(deployment.at(primary).info("stats")).contains("sync_full:1\r", "sync_partial_ok:1\r");
+        if (freezes) {
+            replica.pause();
+            assertFails(locks, connected, 0, 1);
+        } else {
+            assertThat(locks.acquire("after", CONNECTED).block(Await.PATIENCE)).isNotNull();
+            assertThat(deployment.at(replica).exists("after")).as("the replica has the lock").isOne();
+        }
     }
 
     /** The primary lists it with offset 0, like one that loads. */

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.lettuce.core.ClientOptions;
 import io.lettuce.core.ConnectionFuture;
+import io.lettuce.core.KillArgs;
 import io.lettuce.core.MigrateArgs;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
@@ -18,9 +19,11 @@ import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.LocksFixture;
+import io.redislock.reactor.support.LoggedLines;
 import io.redislock.reactor.support.LongWait;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.FaultProxy;
 import io.redislock.testsupport.RedisCluster;
 import io.redislock.testsupport.RedisServer;
 import java.time.Duration;
@@ -32,6 +35,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
@@ -157,6 +161,97 @@ class FallbacksEndTest {
         var master = deployment.at(cluster.masterOf("{slot}"));
         Await.until("each key has its subscription", () -> master.pubsubShardChannels("redislock:{slot}*").stream()
                 .filter(channel -> !channel.contains("-queue-")).count() == keys.size());
+    }
+
+    @Test
+    void refusedChannelsOfAFleetDoNotFloodTheAclLog() {
+        EmbeddedRedis server = deployment.own(EmbeddedRedis.start(UNTRACKED + " resetchannels"));
+        RedisClient client = deployment.own(RedisClient.create(server.uri()));
+        IntStream.range(0, 30).forEach(i -> deployment.locks(ReactiveRedisLocks.builder(client)));
+
+        Await.until("each was refused three times", () -> deployment.at(server).aclLog(200).stream()
+                .filter(entry -> entry.get("reason").equals("channel"))
+                .mapToLong(entry -> (Long) entry.get("count")).sum() >= 90);
+
+        assertThat(deployment.at(server).aclLog(200)).hasSize(2);
+    }
+
+    @Test
+    void refusedQueueLeavesNoFurtherEntriesInTheAclLog() {
+        EmbeddedRedis server = deployment.own(EmbeddedRedis.start("user locks on >secret +@all ~" + KEY));
+        ReactiveRedisLocks locks = deployment.locks(Deployment.as("locks", server.uri()));
+        deployment.at(server).set(KEY, "other");
+        deployment.own(locks.acquire(KEY, LocksFixture.PATIENT.waitAtMost(Duration.ofMillis(200))).repeat()
+                .subscribe()::dispose);
+
+        Await.until("the tail was refused again", () -> deployment.at(server).aclLog().stream()
+                .anyMatch(entry -> entry.get("object").toString().endsWith("tail") && (Long) entry.get("count") > 3));
+
+        assertThat(deployment.at(server).aclLog()).as("the tail and the first node").hasSize(2);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"rename-command SPUBLISH \"\"", "maxclients 1000"})
+    void classicClusterKeepsPublishingWhileItsSubscriberIsDown(String config) {
+        RedisCluster cluster = deployment.own(RedisCluster.start(1, 0, config));
+        var admin = deployment.at(cluster.masterOf(KEY));
+        ReactiveRedisLocks holder = resp2(cluster, "holder");
+        ReactiveRedisLocks waiter = resp2(cluster, "waiter");
+        RedisLock held = holder.acquire(KEY).block(Await.PATIENCE);
+        LongWait wait = LongWait.parked(waiter, KEY);
+        Await.until("it has subscribed", () -> (admin.pubsubChannels() + "" + admin.pubsubShardChannels())
+                .contains("redislock:" + KEY));
+        admin.configSet("maxclients", "1");
+        admin.clientList().lines().filter(line -> line.contains("name=holder") && line.contains("unsubscribe"))
+                .forEach(line -> admin.clientKill(KillArgs.Builder.id(Long.parseLong(line.split("[= ]")[1]))));
+        Await.until("a reconnect has failed", () -> !admin.info("stats").contains("rejected_connections:0"));
+
+        held.release().block(Await.PATIENCE);
+
+        wait.endWithALock();
+    }
+
+    @Test
+    void checkWithAKeyStaysWithinTheDocumentedAcl() {
+        EmbeddedRedis server = deployment.own(EmbeddedRedis.start("user locks on >secret ~app:* -@all +evalsha +eval "
+                + "+get +set +pttl +pexpire +del +ping &redislock:* +publish +subscribe +unsubscribe"));
+        FaultProxy proxy = deployment.own(FaultProxy.to(server));
+        proxy.answerWithError("ERR a script needs a key", false, command -> command.contains("ARGV[1], '') 0 "));
+        RedisClient client = deployment.own(RedisClient.create(Deployment.as("locks", proxy.uri())));
+        client.setOptions(ClientOptions.builder().protocolVersion(ProtocolVersion.RESP2).build());
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client).keyPrefix("app:"));
+
+        awaitMode(locks, "Pub/Sub");
+    }
+
+    @Test
+    void demotedNodeIsNotDialledForPubSub() {
+        RedisCluster cluster = deployment.own(RedisCluster.start(1, 1));
+        EmbeddedRedis old = cluster.masterOf(KEY);
+        EmbeddedRedis heir = cluster.replicaOf(old);
+        var admin = deployment.at(old);
+        ReactiveRedisLocks locks = resp2(cluster, "locks");
+        deployment.run(heir, CommandType.CLUSTER, "FAILOVER TAKEOVER");
+        Await.until("it is demoted", () -> admin.info("replication").contains("role:slave"));
+        Deployment.awaitLock(locks, KEY);
+        Await.until("Pub/Sub at the heir", () -> locks.notifications().startsWith("Pub/Sub"));
+        LoggedLines logged = deployment.own(new LoggedLines());
+        admin.configResetstat();
+
+        admin.clientList().lines().filter(line -> line.contains("name=locks") && line.contains("cmd=sunsubscribe"))
+                .forEach(line -> admin.clientKill(KillArgs.Builder.id(Long.parseLong(line.split("[= ]")[1]))));
+
+        assertThat(Await.within(Duration.ofSeconds(2), () -> !logged.with("rely on polling").isEmpty()))
+                .as("a report of the failed attempts").isFalse();
+    }
+
+    private ReactiveRedisLocks resp2(RedisCluster cluster, String name) {
+        RedisClusterClient client = deployment.own(RedisClusterClient.create(
+                RedisURI.builder(RedisURI.create(cluster.uris().get(0))).withClientName(name).build()));
+        client.setOptions(ClusterClientOptions.builder().protocolVersion(ProtocolVersion.RESP2).build());
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client));
+        Await.until("Pub/Sub", () -> locks.notifications().startsWith("Pub/Sub"));
+        return locks;
     }
 
     private void assertWakes(RedisServer server, ReactiveRedisLocks locks) {

@@ -172,7 +172,7 @@ final class Extensions {
     }
 
     private void suspect(Throwable failure) {
-        signals.outages().failed(Call.UPKEEP, failure);
+        signals.outages().failed(Call.UPKEEP, held.key(), failure);
         if (held.lease().suspect()) {
             LOG.warn("The lock {} is suspect: it could not be extended and ends in {} ms unless that succeeds",
                     WireText.shown(held.key()), held.lease().remaining().toMillis());
@@ -261,7 +261,7 @@ final class Extensions {
                 case DONE -> {
                     if (held.lease().extended(ifDone)) {
                         time.keepNote();
-                        signals.outages().succeeded(Call.UPKEEP);
+                        signals.outages().succeeded(Call.UPKEEP, held.key());
                         signals.signalPromptly(() -> signals.listener().extended(held.options().name(), held.key()));
                         return true;
                     }

@@ -189,7 +189,7 @@ public final class Releases {
             if (!ENDED.compareAndSet(this, 0, 1)) {
                 return; // another copy was answered before
             }
-            signals.outages().succeeded(Call.UPKEEP);
+            signals.outages().succeeded(Call.UPKEEP, owned.key().name());
             onAnswered.accept(owned.key().onTheWire());
             if (owned.copyMayFollow()) {
                 onceMore();
@@ -199,7 +199,7 @@ public final class Releases {
 
         @Override
         public void onError(Throwable failure) {
-            signals.outages().failed(Call.UPKEEP, failure);
+            signals.outages().failed(Call.UPKEEP, owned.key().name(), failure);
             if (!(failure instanceof StoreFailure unanswered) || isOver()) {
                 giveUp();
                 return;

@@ -35,6 +35,11 @@ public final class LettuceFencedStore {
         return script(LockScript.DELETE_FENCED, key, timeout, Long.toString(token));
     }
 
+    /** Identifies the server that has this key now. */
+    public Object serverOf(String keyOnTheWire) {
+        return connections.to(keyOnTheWire);
+    }
+
     /** Closes the connections, completes when that is done. Commands in flight and later ones fail. Idempotent. */
     public Mono<Void> close() {
         return connections.close();

@@ -6,6 +6,7 @@ import io.redislock.reactor.internal.store.QueueStore;
 import io.redislock.reactor.internal.time.Fallback;
 import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
+import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReferenceArray;
@@ -79,7 +80,15 @@ public final class ProcessQueues {
     }
 
     private @Nullable QueueStore storeOf(String key) {
-        return withoutQueue.isOn() || nodes.get() >= MOST_NODES ? null : store.queue(key);
+        QueueStore queue = withoutQueue.isOn() || nodes.get() >= MOST_NODES ? null : store.queue(key);
+        if (queue == null || !withoutQueue.hasFailed()) {
+            return queue;
+        }
+        // The tail's name does not change. Each node that Redis refused would get an entry of its own in ACL LOG.
+        withoutQueue.failed(); // unless the reply shows otherwise
+        time.schedule(() -> queue.keep(tail(key)).subscribe(exists -> withoutQueue.succeeded(), this::failed),
+                Duration.ZERO); // outside the caller's monitor
+        return null;
     }
 
     /**
@@ -115,11 +124,6 @@ public final class ProcessQueues {
 
     boolean isForeign(String id) {
         return !id.startsWith(process);
-    }
-
-    /** The server has accepted the commands of a node. */
-    void joined() {
-        withoutQueue.succeeded();
     }
 
     void failed(Throwable failure) {

@@ -93,7 +93,6 @@ public final class QueueNode {
         // A copy that was sent again may find this process or its successor, which would make a cycle.
         Mono.zipDelayError(store.swap(ProcessQueues.node(key, id), WAITING), store.swap(ProcessQueues.tail(key), id))
                 .map(both -> both.getT2().reply().filter(last -> !both.getT2().resent()))
-                .doOnNext(last -> queues.joined())
                 .doOnError(queues::failed)
                 .onErrorReturn(Optional.empty())
                 .subscribe(last -> joined(last.orElse(null)));

@@ -11,6 +11,7 @@ import java.time.Instant;
 import java.util.HashSet;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Function;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -42,9 +43,12 @@ public final class Outages {
     private final String warning;
     private final String recovery;
     private final RateLimit limit;
+    private final Function<String, ?> serverOf;
 
     /** The last kind of call that has failed without a success since. It is all that a success reads. */
     private volatile int failing = NONE;
+    /** On a Cluster, only a success on the server of this key ends the outage. */
+    private volatile String failedKey = "";
 
     /** The causes that were logged since the last recovery. */
     private final Set<String> logged = new HashSet<>();
@@ -57,35 +61,45 @@ public final class Outages {
     /**
      * @param warning the format of the line for a cause
      * @param recovery the line for its end
+     * @param serverOf identifies the server that has a key now
      */
-    public Outages(Time time, Log log, String warning, String recovery) {
+    public Outages(Time time, Log log, String warning, String recovery, Function<String, ?> serverOf) {
         this.time = time;
         this.log = log;
         this.warning = warning;
         this.recovery = recovery;
+        this.serverOf = serverOf;
         this.limit = new RateLimit(time, GAP, CAUSES_PER_GAP);
     }
 
-    public static Outages ofLocks(Time time) {
+    public static Outages ofLocks(Time time, Function<String, ?> serverOf) {
         return new Outages(time, Log.of("io.redislock.reactor.ReactiveRedisLocks"), "Locks are unavailable: {}",
-                "Locks are available again");
+                "Locks are available again", serverOf);
     }
 
     /** Notes the outcome of a call that emits one value or fails. */
-    public <T> Mono<T> observe(Call call, Mono<T> outcome) {
-        return outcome.doOnNext(value -> succeeded(call)).doOnError(failure -> failed(call, failure));
+    public <T> Mono<T> observe(Call call, String key, Mono<T> outcome) {
+        return outcome.doOnNext(value -> succeeded(call, key)).doOnError(failure -> failed(call, key, failure));
     }
 
-    /** Notes the failure of a call. An unreachable server and a blocked loop are logged where they are found. */
-    public void failed(Call call, Throwable failure) {
+    /** Notes the failure of a call. */
+    public void failed(Call call, String key, Throwable failure) {
         String reason = Unavailable.reason(failure);
         if (reason != null && !reason.equals(Unavailable.CLOSED)) {
-            failed(call, reason, !reason.contains(Unavailable.UNREACHABLE) && !reason.contains(LoopBudget.BLOCKED));
+            failedKey = key;
+            failed(call, reason, !isLoggedWhereFound(reason));
         }
     }
 
-    public void failed(Call call, String reason) {
-        failed(call, reason, true);
+    /** An unreachable server and a blocked loop are. That a Redlock has no majority left is news all the same. */
+    private static boolean isLoggedWhereFound(String reason) {
+        return !reason.startsWith(Unavailable.NO_MAJORITY)
+                && (reason.contains(Unavailable.UNREACHABLE) || reason.contains(LoopBudget.BLOCKED));
+    }
+
+    /** Notes the failure to connect. */
+    public void failed(String reason) {
+        failed(Call.WRITE, reason, true);
     }
 
     private void failed(Call call, String reason, boolean toLog) {
@@ -114,8 +128,14 @@ public final class Outages {
         log.warn(warning, text);
     }
 
-    public void succeeded(Call call) {
-        if (call.ordinal() >= failing && ends(call)) {
+    public void succeeded(Call call, String key) {
+        if (call.ordinal() >= failing && serverOf.apply(key).equals(serverOf.apply(failedKey)) && ends(call)) {
+            log.info(recovery);
+        }
+    }
+
+    public void connected() {
+        if (ends(Call.WRITE)) {
             log.info(recovery);
         }
     }

@@ -10,6 +10,7 @@ public final class Unavailable {
 
     public static final String CLOSED = "these locks were closed";
     public static final String UNREACHABLE = "Redis cannot be reached";
+    public static final String NO_MAJORITY = "no majority";
 
     /** Marks the cause of a failure: the Redis user lacks a permission. */
     public interface Denied {

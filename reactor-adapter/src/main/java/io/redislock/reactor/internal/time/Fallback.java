@@ -57,9 +57,15 @@ public final class Fallback {
         return Duration.ofNanos(endNanos - now);
     }
 
-    /** The next failure begins the shortest pause again. */
-    public void succeeded() {
+    /** Whether the last try has failed. */
+    public boolean hasFailed() {
+        return pauseNanos != 0;
+    }
+
+    /** Ends the pause. The next failure begins the shortest one again. */
+    public synchronized void succeeded() {
         pauseNanos = 0;
+        endNanos = time.nanoTime();
     }
 
     /** Subscribes again, on the timer, after the pause for each failure. The caller reports {@link #succeeded}. */

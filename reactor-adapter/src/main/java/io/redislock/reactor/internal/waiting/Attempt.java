@@ -155,7 +155,7 @@ final class Attempt extends Ticket implements CoreSubscriber<Answer<AcquireReply
     @Override
     public void onNext(Answer<AcquireReply> answer) {
         if (!answer.reply().acquired() && !RequiredReplicas.any(waiter.options())) { // busy says nothing of replicas
-            entry.environment().signals().outages().succeeded(Call.ATTEMPT);
+            entry.environment().signals().outages().succeeded(Call.ATTEMPT, waiter.key().name());
         }
         leave();
         entry.answered(this, answer);

@@ -46,6 +46,7 @@ public final class ClusterConnections extends Connections {
     private static final Duration PAUSE = Duration.ofMillis(50);
     /** How long start-up waits for the other masters once one is connected. They go on connecting after that. */
     private static final Duration START_GRACE = Duration.ofSeconds(1);
+    private static final Duration SLOTS_CHECK = Duration.ofSeconds(1);
     /** A failed attempt makes calls fail fast. Before that, a refresh gets this long to find a successor. */
     private static final Duration REFRESH_GRACE = Duration.ofMillis(250);
 
@@ -53,6 +54,7 @@ public final class ClusterConnections extends Connections {
 
     private final SlotMap slots;
     private final ClusterNodes nodes;
+    private final String unusedKey;
     private final Function<Endpoint, Mono<StatefulRedisConnection<String, String>>> connecting;
     private final Map<String, PrimaryConnection> connections = new ConcurrentHashMap<>();
     private final AddressCheck addresses;
@@ -63,10 +65,11 @@ public final class ClusterConnections extends Connections {
     private volatile boolean closed;
 
     /** @param connecting opens a connection to a master, which a cancel closes */
-    ClusterConnections(SlotMap slots, ClusterNodes nodes,
+    ClusterConnections(SlotMap slots, ClusterNodes nodes, String unusedKey,
             Function<Endpoint, Mono<StatefulRedisConnection<String, String>>> connecting) {
         this.slots = slots;
         this.nodes = nodes;
+        this.unusedKey = unusedKey;
         this.connecting = connecting;
         this.addresses = new AddressCheck(nodes, connections, connecting);
         this.refresh = new TopologyRefresh(slots, nodes, connections, addresses, recheck::request);
@@ -137,8 +140,11 @@ public final class ClusterConnections extends Connections {
 
     private void track(String address, PrimaryConnection server, KeyWatcher to) {
         Predicate<String> keys = keysOf(address);
-        server.track(to, keys,
-                new PubSub(Mono.defer(() -> connecting.apply(nodes.at(address).forPubSub())), true, to, keys));
+        // A node without slots has nothing to report, and as a replica it would fail the probe for writes.
+        Mono<StatefulRedisConnection<String, String>> subscribing = Time.SYSTEM.delay(SLOTS_CHECK).repeat()
+                .startWith(0L).filter(tick -> slots.masters().contains(address)).next()
+                .flatMap(tick -> connecting.apply(nodes.at(address).forPubSub()));
+        server.track(to, keys, new PubSub(subscribing, true, unusedKey, to, keys));
     }
 
     // ---- where a slot is ------------------------------------------------------------------------------------------

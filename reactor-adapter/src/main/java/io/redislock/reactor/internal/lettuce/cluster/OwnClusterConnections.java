@@ -41,8 +41,9 @@ public final class OwnClusterConnections extends OwnConnections {
 
     private ClusterConnections toMasters(Consumer<StatefulRedisConnection<String, String>> opened) {
         SlotMap slots = new SlotMap(List.copyOf(partitions()));
-        return new ClusterConnections(slots, new ClusterNodes(cluster),
-                master -> master.tryPrimary(keyPrefix + OwnConnection.UNUSED_KEY).doOnNext(opened));
+        String unusedKey = keyPrefix + OwnConnection.UNUSED_KEY;
+        return new ClusterConnections(slots, new ClusterNodes(cluster), unusedKey,
+                master -> master.tryPrimary(unusedKey).doOnNext(opened));
     }
 
     /** Blocks if the client has not loaded them before. */

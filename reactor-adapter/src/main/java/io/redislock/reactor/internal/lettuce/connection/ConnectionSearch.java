@@ -4,7 +4,6 @@ import io.lettuce.core.RedisBusyException;
 import io.lettuce.core.RedisCommandTimeoutException;
 import io.netty.channel.ConnectTimeoutException;
 import io.redislock.reactor.internal.store.Outages;
-import io.redislock.reactor.internal.store.Outages.Call;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
@@ -38,7 +37,7 @@ final class ConnectionSearch {
 
     private final Mono<?> attempt;
     private final BooleanSupplier connected;
-    private final Outages outages = new Outages(Time.SYSTEM, LOG, "{}", "Redis can be reached again");
+    private final Outages outages = new Outages(Time.SYSTEM, LOG, "{}", "Redis can be reached again", key -> this);
     private final Time time;
     private volatile @Nullable Disposable running;
     private volatile @Nullable String reason;
@@ -91,7 +90,7 @@ final class ConnectionSearch {
         }
         String message = Unavailable.UNREACHABLE + ": " + cause.getMessage()
                 + (root == cause ? "" : ": " + root.getMessage());
-        outages.failed(Call.WRITE, message);
+        outages.failed(message);
         mayBePaused = connected.getAsBoolean() || isSilence(cause);
         failure = message;
     }
@@ -105,7 +104,7 @@ final class ConnectionSearch {
 
     /** Redis can be reached. Returns false when there was no search. */
     synchronized boolean succeeded() {
-        outages.succeeded(Call.WRITE);
+        outages.connected();
         return end();
     }
 

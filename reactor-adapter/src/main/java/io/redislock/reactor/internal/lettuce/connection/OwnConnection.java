@@ -109,13 +109,15 @@ public final class OwnConnection extends OwnConnections {
 
     /** Connects when the first command is sent. */
     public Connections connectingLater(Consumer<StatefulRedisConnection<String, String>> opened) {
-        return new PrimaryConnection(primary().doOnNext(opened), client.getOptions()).subscribingBy(subscriber());
+        return new PrimaryConnection(primary().doOnNext(opened), client.getOptions())
+                .subscribingBy(subscriber(), unusedKey);
     }
 
     private Connections connections(Consumer<StatefulRedisConnection<String, String>> opened,
             StatefulRedisConnection<String, String> first) {
         opened.accept(first);
-        return new PrimaryConnection(first, primary().doOnNext(opened), beside()).subscribingBy(subscriber());
+        return new PrimaryConnection(first, primary().doOnNext(opened), beside())
+                .subscribingBy(subscriber(), unusedKey);
     }
 
     // ---- the primary among several addresses, or behind one that may have changed ---------------------------------

@@ -67,6 +67,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     private volatile int checking;
     private volatile @Nullable Tracking tracking;
     private Mono<StatefulRedisConnection<String, String>> subscriber = Mono.never();
+    private String unusedKey = "";
     /** Only a replacement helps: this server answers, but accepts no writes. */
     private volatile boolean refusing;
     private volatile boolean closed;
@@ -131,14 +132,15 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     }
 
     /** Sets how to open a Pub/Sub connection to the primary. To be called before {@link #watch}. */
-    PrimaryConnection subscribingBy(Mono<StatefulRedisConnection<String, String>> connecting) {
-        subscriber = connecting;
+    PrimaryConnection subscribingBy(Mono<StatefulRedisConnection<String, String>> connecting, String unusedKey) {
+        this.subscriber = connecting;
+        this.unusedKey = unusedKey;
         return this;
     }
 
     @Override
     public void watch(KeyWatcher watcher) {
-        track(watcher, key -> true, new PubSub(subscriber, false, watcher, key -> true));
+        track(watcher, key -> true, new PubSub(subscriber, false, unusedKey, watcher, key -> true));
     }
 
     /** Lets the server report changes of keys, of which it has these. To be called once. */
@@ -413,8 +415,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         Outbox old;
         Session previous;
         synchronized (this) {
-            search.end();
-            refusing = false;
+            found();
             old = outbox;
             outbox = new Outbox(this, null);
             previous = nextSession();

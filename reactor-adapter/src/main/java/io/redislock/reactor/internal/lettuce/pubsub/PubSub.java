@@ -38,6 +38,7 @@ public final class PubSub {
 
     private final Mono<StatefulRedisConnection<String, String>> connecting;
     private final boolean cluster;
+    private final String unusedKey;
     private final KeyWatcher watcher;
     private final Predicate<String> keys;
     private final String sender = HexFormat.of().toHexDigits(ThreadLocalRandom.current().nextLong());
@@ -55,10 +56,12 @@ public final class PubSub {
 
     /**
      * @param connecting opens a Pub/Sub connection to the server; a cancelled one is closed
+     * @param unusedKey that is never set, and that the ACL allows
      * @param keys that the server has
      */
-    public PubSub(Mono<StatefulRedisConnection<String, String>> connecting, boolean cluster, KeyWatcher watcher,
-            Predicate<String> keys) {
+    public PubSub(Mono<StatefulRedisConnection<String, String>> connecting, boolean cluster, String unusedKey,
+            KeyWatcher watcher, Predicate<String> keys) {
+        this.unusedKey = unusedKey;
         this.connecting = connecting;
         this.cluster = cluster;
         this.watcher = watcher;
@@ -74,9 +77,12 @@ public final class PubSub {
         this.obstacle = "not connected";
         this.scriptAccepted = false;
         this.publishing = true;
-        Flux<Subscriptions> preferred = !cluster ? listen(Dialect.CLASSIC, main) : listen(Dialect.SHARDED, main)
-                .onErrorResume(failure -> RedisError.of(failure) == RedisError.UNSUPPORTED,
-                        unknown -> listen(Dialect.CLASSIC, main));
+        this.dialect = cluster ? Dialect.SHARDED : Dialect.CLASSIC;
+        Flux<Subscriptions> preferred = listen(main).onErrorResume(
+                failure -> dialect == Dialect.SHARDED && RedisError.of(failure) == RedisError.UNSUPPORTED, unknown -> {
+                    dialect = Dialect.CLASSIC;
+                    return listen(main);
+                });
         Fallback polling = new Fallback(Time.SYSTEM);
         Disposable started = preferred.flatMap(working -> Time.SYSTEM.delay(STABLE))
                 .doOnError(this::failed)
@@ -86,11 +92,10 @@ public final class PubSub {
         until.subscribe(null, null, started::dispose);
     }
 
-    private Flux<Subscriptions> listen(Dialect dialect, RedisReactiveCommands<String, String> main) {
+    private Flux<Subscriptions> listen(RedisReactiveCommands<String, String> main) {
         return Flux.usingWhen(connecting.map(connection -> subscriber = new Subscriber(
-                        (StatefulRedisPubSubConnection<String, String>) connection, main, dialect, sender, watcher,
-                        keys)), Subscriber::listen, ended -> Mono.fromRunnable(() -> closed = ended.close()))
-                .doFirst(() -> this.dialect = dialect)
+                        (StatefulRedisPubSubConnection<String, String>) connection, main, dialect, sender, unusedKey,
+                        watcher, keys)), Subscriber::listen, ended -> Mono.fromRunnable(() -> closed = ended.close()))
                 .doOnNext(this::connected);
     }
 

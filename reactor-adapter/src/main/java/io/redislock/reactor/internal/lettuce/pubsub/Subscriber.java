@@ -48,6 +48,8 @@ final class Subscriber extends RedisPubSubAdapter<String, String>
     private final Dialect dialect;
     private final String sender;
     private final Predicate<String> keys;
+    /** What the keys begin with whose channels are used for checks. */
+    private final String checks;
     private final Subscriptions subscriptions;
     private final Sinks.One<Throwable> failure = Sinks.one();
     /** Queues a command, at most one for each subscription. There is none before {@link #listen}. */
@@ -57,13 +59,14 @@ final class Subscriber extends RedisPubSubAdapter<String, String>
     /** @param sender the text of this process's own messages */
     @SuppressWarnings("deprecation") // the successor of reactive() needs Lettuce 7.8
     Subscriber(StatefulRedisPubSubConnection<String, String> connection, RedisReactiveCommands<String, String> main,
-            Dialect dialect, String sender, KeyWatcher watcher, Predicate<String> keys) {
+            Dialect dialect, String sender, String unusedKey, KeyWatcher watcher, Predicate<String> keys) {
         this.connection = connection;
         this.redis = connection.reactive();
         this.main = main;
         this.dialect = dialect;
         this.sender = sender;
         this.keys = keys;
+        this.checks = unusedKey + ':';
         this.subscriptions = new Subscriptions(this, watcher, keys, Time.SYSTEM);
         connection.addListener((RedisPubSubAdapter<String, String>) this);
         connection.addListener((RedisConnectionStateListener) this);
@@ -75,8 +78,9 @@ final class Subscriber extends RedisPubSubAdapter<String, String>
                 .concatMap(period -> Time.SYSTEM.delay(CHECK)
                         .flatMap(tick -> period < HEARTBEAT && subscriptions.isEmpty() ? Mono.empty() : check()))
                 .repeat();
-        // Outside a script, a refusal says more exactly whether the command is unknown or forbidden.
-        Flux<Subscriptions> working = call(unusedKey(), dialect::publish)
+        // Outside a script, a refusal says more exactly whether the command is unknown or forbidden. All processes use
+        // the same channel for this, so that their refusals are one entry in ACL LOG.
+        Flux<Subscriptions> working = call(unusedKey(checks), dialect::publish)
                 .then(Mono.defer(this::check))
                 .thenReturn(subscriptions)
                 .concatWith(furtherChecks.then(Mono.empty()))
@@ -86,8 +90,8 @@ final class Subscriber extends RedisPubSubAdapter<String, String>
     }
 
     /** Of this server, so that its channel is too. */
-    private String unusedKey() {
-        return IntStream.range(0, CANDIDATES).mapToObj(i -> sender + i).filter(keys).findFirst().orElse(sender);
+    private String unusedKey(String stem) {
+        return IntStream.range(0, CANDIDATES).mapToObj(i -> stem + i).filter(keys).findFirst().orElse(stem);
     }
 
     /**
@@ -96,7 +100,7 @@ final class Subscriber extends RedisPubSubAdapter<String, String>
      * has moved for the reply to the command in flight.
      */
     private Mono<Void> check() {
-        String key = unusedKey();
+        String key = unusedKey(checks + sender);
         BooleanSupplier confirmationIsMissing = subscriptions.outstanding();
         echo = Sinks.empty();
         Mono<Void> heard = echo.asMono().timeout(CHECK, failing("the messages that scripts publish do not arrive"),
@@ -153,7 +157,7 @@ final class Subscriber extends RedisPubSubAdapter<String, String>
     @Override
     public void message(String channel, String message) {
         String key = dialect.keyOf(channel);
-        if (key.startsWith(sender)) {
+        if (key.startsWith(checks)) {
             echo.tryEmitEmpty();
         } else {
             subscriptions.message(key, sender.equals(message));

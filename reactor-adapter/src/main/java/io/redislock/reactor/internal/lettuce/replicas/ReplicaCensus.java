@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalLong;
 
 /**
  * Counts the replicas that are worth waiting for, from the successive INFO replies of one connection.
@@ -12,26 +13,41 @@ import java.util.Map;
  * <p>One reply cannot show that a replica is loading its snapshot. It is listed as online with offset 0, but so is a
  * healthy one that has just reconnected, and the first replica of a primary until it acknowledges the first write. Such
  * a replica therefore counts until a WAIT for it has timed out. It is then left out if it has joined since the first
- * reply, or has sent the keep-alives of a loading replica meanwhile. Otherwise it may be frozen, and still counts.
+ * reply and the primary has sent a further snapshot, or if it has sent the keep-alives of a loading replica meanwhile.
+ * Otherwise it may be frozen or lagging, and still counts.
  */
 final class ReplicaCensus {
 
-    private record Probation(boolean newcomer, Duration awaited, boolean loading) {
+    /** The default sections cost the server several times as much as the one about replication. */
+    private static final long FULL_INFO_NANOS = Duration.ofSeconds(1).toNanos();
 
-        Probation after(Duration inVain, Unproven replica) {
+    /** @param snapshotsBefore how many the primary had sent before the replica appeared */
+    private record Probation(long snapshotsBefore, Duration awaited, boolean loading) {
+
+        Probation after(Duration inVain, Unproven replica, OptionalLong snapshots) {
             Duration total = awaited.plus(inVain);
             boolean alive = total.compareTo(replica.silence()) >= 0;
-            return new Probation(newcomer, total, loading || alive || newcomer && !total.isZero());
+            boolean resynced = !total.isZero() && snapshots.orElse(0) > snapshotsBefore;
+            return new Probation(snapshotsBefore, total, loading || alive || resynced);
         }
     }
 
     private Map<String, Probation> probations = Map.of();
-    private boolean counted;
-    private boolean unlisted;
+    /** The greatest value while it is unknown, so that no later count is above it. */
+    private long snapshotsSent = Long.MAX_VALUE;
+    private boolean needsFullInfo = true;
+    private long fullInfoNanos;
 
-    /** The arguments of the next INFO. It takes the default sections to tell migration links from hidden replicas. */
-    synchronized List<String> sections() {
-        return unlisted ? List.of() : List.of("replication");
+    /**
+     * The arguments of the next INFO. It takes the default sections to count snapshots, and to tell migration links
+     * from hidden replicas.
+     */
+    synchronized List<String> sections(long nowNanos) {
+        if (!needsFullInfo && nowNanos - fullInfoNanos < FULL_INFO_NANOS) {
+            return List.of("replication");
+        }
+        fullInfoNanos = nowNanos;
+        return List.of();
     }
 
     /**
@@ -41,19 +57,20 @@ final class ReplicaCensus {
      */
     synchronized int count(String info, Duration inVain) {
         int count = ReplicationInfo.connectedReplicas(info);
+        OptionalLong snapshots = ReplicationInfo.snapshotsSent(info);
         Map<String, Probation> next = new HashMap<>();
         for (Unproven replica : ReplicationInfo.unproven(info)) {
             Probation before = probations.get(replica.address());
-            Probation now = before == null ? new Probation(counted, Duration.ZERO, false)
-                    : before.after(inVain, replica);
+            Probation now = before == null ? new Probation(snapshotsSent, Duration.ZERO, false)
+                    : before.after(inVain, replica, snapshots);
             next.put(replica.address(), now);
             if (now.loading()) {
                 count--;
             }
         }
         probations = next;
-        counted = true;
-        unlisted = ReplicationInfo.unlisted(info) > 0;
+        snapshotsSent = snapshots.orElse(snapshotsSent);
+        needsFullInfo = ReplicationInfo.unlisted(info) > 0 || next.values().stream().anyMatch(each -> !each.loading());
         return Math.max(0, count);
     }
 }

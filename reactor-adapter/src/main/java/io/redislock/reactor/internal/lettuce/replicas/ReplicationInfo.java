@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.lettuce.replicas;
 import io.redislock.reactor.internal.store.StoreFailure;
 import java.time.Duration;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -15,6 +16,7 @@ final class ReplicationInfo {
             + "(wait_bgsave|send_bulk|send_bulk_and_stream|bg_transfer|rdb_transmitted)\\b");
     private static final Pattern AT_ZERO =
             Pattern.compile("(?m)^slave\\d+:(.*),state=online,offset=0,lag=(\\d{1,9})\\b");
+    private static final Pattern FULL_SYNCS = Pattern.compile("(?m)^sync_full:(\\d{1,18})$");
     private static final Pattern PRIMARY_PAST_ZERO = Pattern.compile("(?m)^master_repl_offset:[1-9]");
 
     /**
@@ -53,6 +55,12 @@ final class ReplicationInfo {
                 // The lag is a difference of whole seconds.
                 .map(line -> new Unproven(line.group(1), Duration.ofSeconds(Long.parseLong(line.group(2)) + 1)))
                 .toList();
+    }
+
+    /** How many full resyncs the primary has served, less those whose transfer still runs. In the default sections. */
+    static OptionalLong snapshotsSent(String info) {
+        return FULL_SYNCS.matcher(info).results()
+                .mapToLong(begun -> Long.parseLong(begun.group(1)) - count(SYNCING, info)).findFirst();
     }
 
     /** Only a Cluster node of Redis 8.4 or later has them. Both signs are outside the replication section. */

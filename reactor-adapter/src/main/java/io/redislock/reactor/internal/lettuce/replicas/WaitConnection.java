@@ -115,7 +115,8 @@ final class WaitConnection implements RedisConnectionStateListener {
     }
 
     private Mono<String> addInfo(List<RedisCommand<String, String, ?>> batch) {
-        return add(batch, CommandType.INFO, new StatusOutput<>(StringCodec.UTF8), args().addValues(census.sections()))
+        List<String> sections = census.sections(Time.SYSTEM.nanoTime());
+        return add(batch, CommandType.INFO, new StatusOutput<>(StringCodec.UTF8), args().addValues(sections))
                 .onErrorMap(RedisCommandExecutionException.class, error -> refused("INFO", error));
     }
 

@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.store.quorum;
 import io.redislock.internal.lease.Quorum;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -10,6 +11,7 @@ import java.util.List;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
@@ -161,8 +163,9 @@ final class Votes<T> {
                 return StoreFailure.outcomeUnknown("no majority, because the servers disagree", null);
             }
             Throwable first = failures.get(0);
-            String message = "no majority, because " + failures.size() + " of " + quorum.servers() + " servers failed: "
-                    + first.getMessage();
+            String message = Unavailable.NO_MAJORITY + ", because " + failures.size() + " of " + quorum.servers()
+                    + " servers failed: "
+                    + failures.stream().map(Throwable::getMessage).distinct().collect(Collectors.joining("; "));
             boolean mayHaveRun = failures.size() < quorum.servers() || isFailure(StoreFailure::outcomeUnknown);
             if (isFailure(StoreFailure::isTimeout)) {
                 return StoreFailure.timedOut(message, first.getCause(), mayHaveRun,

@@ -14,7 +14,7 @@ class ReplicaCensusTest {
 
     private static final Duration MOMENT = Duration.ofMillis(50);
     private static final Duration SECOND = Duration.ofSeconds(1);
-    private static final String NO_REPLICA = "connected_slaves:0\r\nmaster_repl_offset:90\r\n";
+    private static final String NO_REPLICA = "sync_full:0\r\nconnected_slaves:0\r\nmaster_repl_offset:90\r\n";
     private static final String MIGRATES = "mem_cluster_slot_migration_output_buffer:0";
 
     private final ReplicaCensus census = new ReplicaCensus();
@@ -31,8 +31,17 @@ class ReplicaCensusTest {
     }
 
     @Test
-    void replicaThatReconnectsIsANewcomer() {
+    void replicaThatReconnectsIsLeftOutOnlyAfterAFurtherSnapshot() {
         census.count(online(50, 0), ZERO);
+
+        assertThat(census.count(online(0, 0), ZERO)).isOne();
+        assertThat(census.count(online(0, 0), MOMENT)).isOne();
+        assertThat(census.count(online(0, 0).replace("sync_full:1", "sync_full:2"), MOMENT)).isZero();
+    }
+
+    @Test
+    void snapshotThatWasUnderWayAtTheFirstReplyIsAFurtherOne() {
+        assertThat(census.count(online(0, 0).replace("online", "wait_bgsave"), ZERO)).isZero();
 
         assertThat(census.count(online(0, 0), ZERO)).isOne();
         assertThat(census.count(online(0, 0), MOMENT)).isZero();
@@ -70,16 +79,17 @@ class ReplicaCensusTest {
     void unlistedReplicasCountUnlessTheServerCanHaveMigrationLinks(int cluster, String memory, int expected) {
         String replication = "connected_slaves:2\r\n";
         assertThat(census.count(replication, ZERO)).isEqualTo(2);
-        assertThat(census.sections()).isEmpty();
+        assertThat(census.sections(0)).isEmpty();
 
         assertThat(census.count(replication + memory + "\r\ncluster_enabled:" + cluster, MOMENT)).isEqualTo(expected);
 
         census.count(NO_REPLICA, ZERO);
-        assertThat(census.sections()).containsExactly("replication");
+        assertThat(census.sections(1)).containsExactly("replication");
+        assertThat(census.sections(SECOND.toNanos())).as("now and then").isEmpty();
     }
 
     private static String online(int offset, int lag) {
-        return "connected_slaves:1\r\nslave0:ip=::1,port=1,state=online,offset=" + offset + ",lag=" + lag
-                + "\r\nmaster_repl_offset:90\r\n";
+        return "sync_full:1\r\nconnected_slaves:1\r\nslave0:ip=::1,port=1,state=online,offset=" + offset
+                + ",lag=" + lag + "\r\nmaster_repl_offset:90\r\n";
     }
 }

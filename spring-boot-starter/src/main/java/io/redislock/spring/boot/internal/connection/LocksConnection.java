@@ -4,7 +4,6 @@ import io.lettuce.core.RedisException;
 import io.redislock.Outage;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.store.Outages;
-import io.redislock.reactor.internal.store.Outages.Call;
 import io.redislock.reactor.internal.time.Fallback;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
@@ -44,7 +43,7 @@ public final class LocksConnection {
     private final boolean failFast;
 
     /** Of the time before there are locks, which then report their own. */
-    private final Outages outages = Outages.ofLocks(Time.SYSTEM);
+    private final Outages outages = Outages.ofLocks(Time.SYSTEM, key -> this);
 
     private volatile boolean running;
     private int starts;
@@ -149,7 +148,7 @@ public final class LocksConnection {
 
     private void failed(Throwable failure) {
         lastFailure = failure;
-        outages.failed(Call.WRITE, "Redis at " + address() + " cannot be reached: " + reason(failure)
+        outages.failed("Redis at " + address() + " cannot be reached: " + reason(failure)
                 + ". Trying again in the background");
     }
 
@@ -165,7 +164,7 @@ public final class LocksConnection {
     private void use(ReactiveRedisLocks locks) {
         current = observed.apply(locks);
         lastFailure = null;
-        outages.succeeded(Call.WRITE);
+        outages.connected();
         locks.query(HealthQuestion.KEY).subscribe(value -> { }, failure -> { },
                 () -> LOG.info("Locks are ready on Redis at " + address() + ": " + locks));
     }
