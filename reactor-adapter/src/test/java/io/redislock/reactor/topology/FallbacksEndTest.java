@@ -234,9 +234,14 @@ class FallbacksEndTest {
         deployment.run(heir, CommandType.CLUSTER, "FAILOVER TAKEOVER");
         Await.until("it is demoted", () -> admin.info("replication").contains("role:slave"));
         Deployment.awaitLock(locks, KEY);
+        AtomicInteger keys = new AtomicInteger();
+        Await.until("no key leads to the old node", () -> {
+            admin.configResetstat();
+            Deployment.assertLockWorks(locks, KEY + keys.incrementAndGet());
+            return deployment.errors(old, "MOVED") == 0;
+        });
         Await.until("Pub/Sub at the heir", () -> locks.notifications().startsWith("Pub/Sub"));
         LoggedLines logged = deployment.own(new LoggedLines());
-        admin.configResetstat();
 
         admin.clientList().lines().filter(line -> line.contains("name=locks") && line.contains("cmd=sunsubscribe"))
                 .forEach(line -> admin.clientKill(KillArgs.Builder.id(Long.parseLong(line.split("[= ]")[1]))));
