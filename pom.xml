@@ -593,6 +593,17 @@
     <profile>
       <!-- All tests, with all rounds of the race loops. Those tagged "slow" take seconds, "thorough" minutes. -->
       <id>thorough</id>
+      <!-- Any profile of this file turns "everything" off. -->
+      <modules>
+        <module>spring-boot-starter</module>
+        <module>examples/quickstart</module>
+        <module>examples/pipelines</module>
+        <module>examples/kotlin-coroutines</module>
+        <module>examples/fenced-writes</module>
+        <module>examples/moving</module>
+        <module>examples/webflux</module>
+        <module>benchmarks</module>
+      </modules>
       <properties>
         <redislock.thorough>true</redislock.thorough>
         <redislock.excludedTests/>

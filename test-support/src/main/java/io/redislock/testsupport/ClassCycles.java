@@ -40,9 +40,9 @@ public final class ClassCycles {
         }
         Map<String, Set<String>> reaches = new HashMap<>();
         uses.keySet().forEach(type -> reaches.put(type, reachable(type, uses)));
-        return reaches.keySet().stream()
-                .<Set<String>>map(type -> reaches.get(type).stream()
-                        .filter(other -> reaches.getOrDefault(other, Set.of()).contains(type))
+        return reaches.entrySet().stream()
+                .<Set<String>>map(type -> type.getValue().stream()
+                        .filter(other -> reaches.getOrDefault(other, Set.of()).contains(type.getKey()))
                         .collect(Collectors.toCollection(TreeSet::new)))
                 .filter(cycle -> cycle.size() > 1).distinct().toList();
     }
