@@ -101,7 +101,7 @@ public final class Closing {
     /** Something that closing waits for, from its creation. What exists once per lock extends it to save an object. */
     public static class Pending {
 
-        private static final AtomicReferenceFieldUpdater<Pending, @Nullable Count> COUNTED_IN =
+        private static final AtomicReferenceFieldUpdater<Pending, Count> COUNTED_IN =
                 AtomicReferenceFieldUpdater.newUpdater(Pending.class, Count.class, "countedIn");
 
         private volatile @Nullable Count countedIn;
