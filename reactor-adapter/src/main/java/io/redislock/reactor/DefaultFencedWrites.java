@@ -1,7 +1,6 @@
 package io.redislock.reactor;
 
 import io.lettuce.core.RedisURI;
-import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.DestinationKey;
@@ -10,7 +9,6 @@ import io.redislock.internal.protocol.FencingTokens;
 import io.redislock.internal.protocol.LockScript;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.lettuce.LettuceFencedStore;
-import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.OwnConnections;
 import io.redislock.reactor.internal.operator.MonoSignalOn;
 import io.redislock.reactor.internal.store.Outages;
@@ -21,6 +19,7 @@ import io.redislock.reactor.internal.time.Threads;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.work.CallerSignals;
 import java.time.Duration;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
@@ -58,26 +57,16 @@ final class DefaultFencedWrites implements FencedWrites {
         return own.opening(() -> preparing(own), unwanted -> unwanted.close().subscribe(), null);
     }
 
-    private static OwnConnections.Use<FencedWrites> preparing(OwnConnections own) {
+    private static Mono<FencedWrites> preparing(OwnConnections own) {
         LockScript.values(); // reads the scripts, which may block
-        return new OwnConnections.Use<>() {
-            private volatile Duration timeout = TIMEOUT;
-
-            /** Writes have no options, so a timeout that was set on the URI is how to give them more time. */
-            @Override
-            public void opened(StatefulRedisConnection<String, String> connection) {
-                Duration configured = connection.getTimeout();
-                if (!configured.equals(RedisURI.DEFAULT_TIMEOUT_DURATION) && configured.compareTo(TIMEOUT) > 0) {
-                    timeout = configured;
-                }
+        AtomicReference<Duration> timeout = new AtomicReference<>(TIMEOUT);
+        return own.connecting(connection -> {
+            // Writes have no options, so a timeout that was set on the URI is how to give them more time.
+            Duration configured = connection.getTimeout();
+            if (!configured.equals(RedisURI.DEFAULT_TIMEOUT_DURATION) && configured.compareTo(TIMEOUT) > 0) {
+                timeout.set(configured);
             }
-
-            @Override
-            public FencedWrites on(Connections connections) {
-                return new DefaultFencedWrites(new LettuceFencedStore(connections), own.signalScheduler(),
-                        () -> timeout);
-            }
-        };
+        }).map(made -> new DefaultFencedWrites(new LettuceFencedStore(made), own.signalScheduler(), timeout::get));
     }
 
     @Override

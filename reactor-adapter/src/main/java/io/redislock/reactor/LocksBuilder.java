@@ -4,7 +4,6 @@ import io.lettuce.core.AbstractRedisClient;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisConnectionException;
 import io.lettuce.core.RedisURI;
-import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
@@ -20,7 +19,6 @@ import io.redislock.reactor.internal.lettuce.FollowingClient;
 import io.redislock.reactor.internal.lettuce.LettuceLockStore;
 import io.redislock.reactor.internal.lettuce.TokenRedraw;
 import io.redislock.reactor.internal.lettuce.cluster.OwnClusterConnections;
-import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.OwnConnection;
 import io.redislock.reactor.internal.lettuce.connection.OwnConnections;
 import io.redislock.reactor.internal.store.LockStore;
@@ -219,19 +217,18 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ClientSource.Fol
                 : OwnConnections.forCaller(closing, signals, this::connectingToMajority);
     }
 
-    private OwnConnections.Use<ReactiveRedisLocks> preparing(OwnConnections own) {
+    private Mono<ReactiveRedisLocks> preparing(OwnConnections own) {
         OwnerTokens tokens = tokens();
-        return use(tokens, store -> locks(store, tokens, own));
+        return own.connecting(new TokenRedraw(tokens)::opened)
+                .map(connections -> locks(new LettuceLockStore(connections), tokens, own));
     }
 
     private Mono<ReactiveRedisLocks> connectingToMajority() {
         List<OwnConnection> all = servers.stream().map(this::independent).toList();
         all.forEach(OwnConnections::requireAutoReconnect);
         return Mono.fromCallable(LocksBuilder::tokens).subscribeOn(LibraryThreads.connecting()).flatMap(tokens -> {
-            LockStore store = new QuorumLockStore(all.stream().map(own -> {
-                OwnConnections.Use<LockStore> use = use(tokens, each -> each);
-                return use.on(own.connectingLater(use::opened));
-            }).toList());
+            LockStore store = new QuorumLockStore(all.stream().<LockStore>map(
+                    own -> new LettuceLockStore(own.connectingLater(new TokenRedraw(tokens)::opened))).toList());
             ReactiveRedisLocks made = locks(store, tokens, all.get(0));
             Duration timeout = Collections.max(List.of(CONNECTING, defaults.commandTimeout()));
             LockKey unused = LockKey.of(keyPrefix, OwnConnection.UNUSED_KEY);
@@ -254,23 +251,6 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ClientSource.Fol
         LockScript.values();
         InstanceName.of(null);
         return new OwnerTokens(new SecureRandom());
-    }
-
-    private static <T> OwnConnections.Use<T> use(OwnerTokens tokens, Function<LockStore, T> made) {
-        TokenRedraw redraw = new TokenRedraw(tokens);
-        return new OwnConnections.Use<>() {
-
-            @Override
-            public void opened(StatefulRedisConnection<String, String> connection) {
-                connection.addListener(redraw);
-                redraw.now();
-            }
-
-            @Override
-            public T on(Connections connections) {
-                return made.apply(new LettuceLockStore(connections));
-            }
-        };
     }
 
     private ReactiveRedisLocks locks(LockStore store, OwnerTokens tokens, OwnConnections own) {

@@ -87,7 +87,6 @@ class ArchitectureTest {
     @Test
     void noCycleHasMoreThanSixClasses() {
         Map<String, Integer> exceptions = Map.of(
-                INTERNAL + "lettuce.connection.PrimaryConnection", 11,
                 ReactiveRedisLocks.class.getName(), 9);
 
         assertThat(ClassCycles.ofThisModule()).allSatisfy(cycle -> assertThat(cycle).hasSizeLessThanOrEqualTo(

@@ -17,7 +17,7 @@ import io.redislock.internal.protocol.SharedBatch.Operation;
 import io.redislock.internal.protocol.Sharing;
 import io.redislock.internal.protocol.TakeReply;
 import io.redislock.reactor.internal.lettuce.LettuceLockStore;
-import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.TestConnections;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.KeyWatcher;
@@ -238,7 +238,7 @@ class ModelAgainstRedisTest {
 
         private final Queue<String> toldByRedis = new ConcurrentLinkedQueue<>();
         private final List<String> toldByModel = new ArrayList<>();
-        private final LockStore real = new LettuceLockStore(Connections.toPrimary(lettuce.connect(), Mono.never()));
+        private final LockStore real = new LettuceLockStore(TestConnections.toPrimary(lettuce.connect(), Mono.never()));
         private final ModelSession model = server.connect(toldByModel::add);
 
         Client() {

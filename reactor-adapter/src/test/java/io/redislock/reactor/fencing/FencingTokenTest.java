@@ -11,7 +11,7 @@ import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.lettuce.LettuceLockStore;
-import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.TestConnections;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
@@ -186,7 +186,7 @@ class FencingTokenTest {
     @Test
     void copyOfAnAcquisitionKeepsTheLastTokenAnew() {
         LockStore store = new LettuceLockStore(
-                Connections.toPrimary(FIXTURE.client().connect(StringCodec.UTF8), Mono.never()));
+                TestConnections.toPrimary(FIXTURE.client().connect(StringCodec.UTF8), Mono.never()));
         OwnerToken owner = new OwnerTokens(new SecureRandom()).next();
         Duration minute = Duration.ofMinutes(1);
         LockKey lockKey = LockKey.of("", key);

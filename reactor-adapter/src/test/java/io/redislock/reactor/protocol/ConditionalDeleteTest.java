@@ -14,6 +14,7 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.lettuce.command.ConditionalDelete;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.StoreCall;
+import io.redislock.reactor.internal.lettuce.connection.TestConnections;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
@@ -85,7 +86,7 @@ class ConditionalDeleteTest {
     @ParameterizedTest
     @EnumSource
     void absentKeyIsToldFromAnotherOwner(ConditionalDelete command) {
-        Connections server = Connections.toPrimary(FIXTURE.client().connect(), Mono.never());
+        Connections server = TestConnections.toPrimary(FIXTURE.client().connect(), Mono.never());
         String ours = tokens.next().value();
         Mono<OwnedReply> release = new StoreCall<>(server, command.release(key, ours), OwnedReply::parse,
                 Await.PATIENCE).map(Answer::reply);

@@ -17,6 +17,7 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.lettuce.LettuceFencedStore;
 import io.redislock.reactor.internal.lettuce.LettuceLockStore;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.TestConnections;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
@@ -72,7 +73,7 @@ class ScriptsTest {
     }
 
     private static Connections connection() {
-        return Connections.toPrimary(FIXTURE.client().connect(StringCodec.UTF8), Mono.never());
+        return TestConnections.toPrimary(FIXTURE.client().connect(StringCodec.UTF8), Mono.never());
     }
 
     @AfterEach

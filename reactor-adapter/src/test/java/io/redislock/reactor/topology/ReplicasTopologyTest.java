@@ -11,7 +11,8 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.lettuce.LettuceLockStore;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
-import io.redislock.reactor.internal.lettuce.connection.Endpoint;
+import io.redislock.reactor.internal.lettuce.connection.OwnConnection;
+import io.redislock.reactor.internal.lettuce.connection.TestConnections;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.Unavailable;
@@ -23,6 +24,7 @@ import io.redislock.testsupport.RedisNode;
 import io.redislock.testsupport.ReplicatedRedis;
 import io.redislock.testsupport.Sentinels;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -51,9 +53,9 @@ class ReplicasTopologyTest {
         ReplicatedRedis other = deployment.own(ReplicatedRedis.start(1));
         EmbeddedRedis stale = deployment.own(EmbeddedRedis.start());
         RedisClient client = deployment.own(RedisClient.create());
-        Connections granting = Connections.toPrimary(client.connect(RedisURI.create(stale.uri())), Mono.never());
-        Connections elsewhere = Connections.toPrimary(
-                new Endpoint(client, RedisURI.create(other.primary().uri())).tryPrimary("unused"), client.getOptions());
+        Connections granting = TestConnections.toPrimary(client.connect(RedisURI.create(stale.uri())), Mono.never());
+        Connections elsewhere = new OwnConnection(client, List.of(RedisURI.create(other.primary().uri())), "unused")
+                .connectingLater(opened -> { });
         deployment.own((AutoCloseable) () -> get(granting.close()));
         LockKey key = LockKey.of("", "key");
 

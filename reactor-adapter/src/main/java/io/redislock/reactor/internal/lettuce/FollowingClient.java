@@ -4,6 +4,7 @@ import io.lettuce.core.AbstractRedisClient;
 import io.lettuce.core.RedisConnectionException;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.Endpoint;
 import io.redislock.reactor.internal.lettuce.connection.OwnConnections;
 import io.redislock.reactor.internal.time.LibraryThreads;
 import io.redislock.reactor.internal.time.Time;
@@ -36,7 +37,7 @@ public final class FollowingClient extends OwnConnections {
         return Mono.defer(() -> {
             AbstractRedisClient client = source.client();
             return open(client, opened).map(made -> new FollowingConnections(source, client, made, first.getOptions(),
-                    next -> closed(unwanted -> unwanted.close().subscribe(), null,
+                    next -> Endpoint.closedOnCancel(unwanted -> unwanted.close().subscribe(), null,
                             () -> Mono.defer(() -> open(next, opened)).subscribeOn(LibraryThreads.connecting()))));
         });
     }

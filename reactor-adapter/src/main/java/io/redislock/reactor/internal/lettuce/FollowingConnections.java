@@ -6,6 +6,7 @@ import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
+import io.redislock.reactor.internal.lettuce.connection.SingleServer;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.time.Fallback;
 import io.redislock.reactor.internal.time.Time;
@@ -23,7 +24,7 @@ import reactor.core.publisher.Mono;
  * <p>The source is asked whenever a command is routed. So a command that the shutdown of a client has failed already
  * finds its next route, and the first call after a restart does not wait for a timer.
  */
-final class FollowingConnections extends Connections {
+final class FollowingConnections implements Connections {
 
     /** Connects with a client. A result that comes after a cancel is closed. */
     interface Opener {
@@ -40,7 +41,7 @@ final class FollowingConnections extends Connections {
 
     private final ClientSource source;
     private final Opener opener;
-    private final PrimaryConnection meanwhile;
+    private final SingleServer meanwhile;
     private final Disposable.Swap connecting = Disposables.swap();
 
     private volatile Route route;
@@ -56,8 +57,9 @@ final class FollowingConnections extends Connections {
         this.opener = opener;
         this.route = new Route(client, first);
         this.opened = first;
-        this.meanwhile = new PrimaryConnection(
-                Time.SYSTEM.delay(GRACE).mapNotNull(tick -> failure).flatMap(Mono::error), options);
+        Mono<StatefulRedisConnection<String, String>> none =
+                Time.SYSTEM.delay(GRACE).mapNotNull(tick -> failure).flatMap(Mono::error);
+        this.meanwhile = new SingleServer(new PrimaryConnection(none, options), none, none, "");
     }
 
     private Connections present() {
@@ -74,7 +76,7 @@ final class FollowingConnections extends Connections {
         }
         Route next = new Route(client, meanwhile);
         failure = null;
-        meanwhile.forgetFailure();
+        meanwhile.server().forgetFailure();
         route = next;
         Time.SYSTEM.schedule(() -> connect(next, old.connections), Duration.ZERO);
         return next;
@@ -113,7 +115,7 @@ final class FollowingConnections extends Connections {
             made.close().subscribe();
             return;
         }
-        meanwhile.relieved();
+        meanwhile.server().disconnect();
     }
 
     private synchronized boolean adopts(Route tried, Connections made) {
@@ -141,8 +143,9 @@ final class FollowingConnections extends Connections {
     }
 
     @Override
-    public @Nullable Consumer<StoreCommand<?>> redirection(String key, StoreCommand<?> refused, String error) {
-        return present().redirection(key, refused, error);
+    public @Nullable Consumer<StoreCommand<?>> redirection(String key, PrimaryConnection from, StoreCommand<?> refused,
+            String error) {
+        return present().redirection(key, from, refused, error);
     }
 
     @Override

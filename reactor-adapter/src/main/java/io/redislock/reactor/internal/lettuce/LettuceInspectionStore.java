@@ -30,7 +30,7 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
 
     @Override
     public Mono<StoredLock> leases(LockKey key, Duration timeout) {
-        return call(StoreRequest.eval(READ_LOCK, key.onTheWire()), timeout)
+        return call(StoreRequest.eval(READ_LOCK, key.onTheWire()), false, timeout)
                 .map(reply -> reply.map(text -> text.split(" ", 2))
                         .map(parts -> StoredLock.parse(parts[1], Long.parseLong(parts[0])))
                         .orElse(StoredLock.FREE));
@@ -38,14 +38,14 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
 
     @Override
     public Mono<String> note(LockKey key, String owner, Duration timeout) {
-        return call(StoreRequest.eval(READ_NOTE, noteKey(key, owner)), timeout).flatMap(Mono::justOrEmpty);
+        return call(StoreRequest.eval(READ_NOTE, noteKey(key, owner)), true, timeout).flatMap(Mono::justOrEmpty);
     }
 
     @Override
     public Mono<Void> setNote(LockKey key, String owner, String text, long lifeMillis, Duration timeout) {
         String note = noteKey(key, owner);
-        return lifeMillis == 0 ? call(StoreRequest.expire(note, "0"), timeout).then()
-                : call(StoreRequest.set(note, text, Long.toString(lifeMillis)), timeout).then();
+        return lifeMillis == 0 ? call(StoreRequest.expire(note, "0"), true, timeout).then()
+                : call(StoreRequest.set(note, text, Long.toString(lifeMillis)), true, timeout).then();
     }
 
     /** In the lock's slot, so that a holder is known whenever its lock can be read. */
@@ -53,9 +53,9 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
         return connections.inSlotOf(key.onTheWire(), HolderNote.keyOf(key, owner));
     }
 
-    private <R> Mono<R> call(StoreRequest<R> request, Duration timeout) {
+    private <R> Mono<R> call(StoreRequest<R> request, boolean aboutNote, Duration timeout) {
         StoreFailure unreachable = connections.to(request.key()).unreachable(timeout);
-        return unreachable != null ? Mono.error(unreachable)
-                : new StoreCall<R, R>(connections, request, reply -> reply, timeout).map(Answer::reply);
+        StoreCall<R, R> call = new StoreCall<>(connections, request, reply -> reply, timeout);
+        return unreachable != null ? Mono.error(unreachable) : (aboutNote ? call.asHelper() : call).map(Answer::reply);
     }
 }

@@ -8,7 +8,6 @@ import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.TakeReply;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
-import io.redislock.reactor.internal.lettuce.connection.Acquiring;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
 import io.redislock.reactor.internal.lettuce.connection.StoreCall;
@@ -114,14 +113,7 @@ public final class LettuceLockStore implements LockStore, Windowed {
             return fenced(LockScript.ACQUIRE_FENCED, AcquireReply::parse, timeout, key, token.value(), millis(expiry),
                     millis(fencing.retention()));
         }
-        if (server.acquiring() == Acquiring.PLAIN) {
-            return new StoreCall<>(connections, StoreRequest.acquire(key.onTheWire(), token.value(), millis(expiry)),
-                    AcquireReply::parse, timeout);
-        }
-        Mono<Answer<AcquireReply>> byScript =
-                script(LockScript.ACQUIRE, AcquireReply::parse, timeout, key, token.value(), millis(expiry));
-        return server.acquiring() == Acquiring.SCRIPT ? byScript
-                : byScript.doOnNext(scriptsRun -> server.acquire(Acquiring.PLAIN));
+        return server.session().acquire(connections, key.onTheWire(), token.value(), millis(expiry), timeout);
     }
 
     @Override
@@ -145,7 +137,7 @@ public final class LettuceLockStore implements LockStore, Windowed {
             return shared.freeing("release", key, value, Duration.ZERO, timeout);
         }
         PrimaryConnection server = connections.to(key.onTheWire());
-        Mono<Answer<OwnedReply>> release = server.releasing().release(connections, key.onTheWire(), value, timeout);
+        Mono<Answer<OwnedReply>> release = server.session().release(connections, key.onTheWire(), value, timeout);
         return server.isWatched() ? release : notifications.change(LockScript.RELEASE.source(), key.onTheWire(),
                 new String[] {value}, timeout, release);
     }

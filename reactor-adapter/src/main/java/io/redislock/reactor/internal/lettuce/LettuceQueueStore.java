@@ -1,12 +1,14 @@
 package io.redislock.reactor.internal.lettuce;
 
 import io.redislock.internal.protocol.OwnedReply;
+import io.redislock.reactor.internal.lettuce.command.ReplyType;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.StoreCall;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.QueueStore;
 import io.redislock.reactor.internal.store.StoreFailure;
+import java.time.Duration;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -41,10 +43,11 @@ record LettuceQueueStore(Connections connections, String lock, @Nullable Notific
 
     @Override
     public Mono<?> announce(String key, String value) {
-        if (pubSub == null || connections.to(lock).unreachable() != null) {
+        if (pubSub == null || connections.to(lock).unreachable(Duration.ZERO) != null) {
             return swap(key, value);
         }
-        return pubSub.change(SET, name(key), new String[] {value, LIFE_MILLIS}, LIFE,
+        return pubSub.change(SET, name(key), new String[] {value, LIFE_MILLIS}, ReplyType.INTEGER,
+                request -> new StoreCall<>(connections, request, OwnedReply::parse, LIFE).asHelper(),
                 swap(key, value).map(set -> new Answer<>(OwnedReply.DONE, set.resent()))).contextWrite(context);
     }
 
@@ -73,8 +76,8 @@ record LettuceQueueStore(Connections connections, String lock, @Nullable Notific
     }
 
     private <R> Mono<Answer<R>> call(StoreRequest<R> request) {
-        StoreFailure unreachable = connections.to(request.key()).unreachable();
+        StoreFailure unreachable = connections.to(request.key()).unreachable(Duration.ZERO);
         return unreachable != null ? Mono.error(unreachable)
-                : new StoreCall<R, R>(connections, request, reply -> reply, LIFE).contextWrite(context);
+                : new StoreCall<R, R>(connections, request, reply -> reply, LIFE).asHelper().contextWrite(context);
     }
 }

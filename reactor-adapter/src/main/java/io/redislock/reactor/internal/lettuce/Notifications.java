@@ -1,7 +1,7 @@
 package io.redislock.reactor.internal.lettuce;
 
 import io.redislock.internal.protocol.OwnedReply;
-import io.redislock.reactor.internal.lettuce.command.ScriptOutput;
+import io.redislock.reactor.internal.lettuce.command.ReplyType;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.StoreCall;
@@ -25,17 +25,19 @@ record Notifications(Connections connections) {
      */
     Mono<Answer<OwnedReply>> change(String script, String key, String[] values, Duration timeout,
             Mono<Answer<OwnedReply>> silently) {
-        return change(script, key, values, ScriptOutput.INTEGER, OwnedReply::parse, timeout, silently);
+        return change(script, key, values, ReplyType.INTEGER,
+                request -> new StoreCall<>(connections, request, OwnedReply::parse, timeout), silently);
     }
 
-    <R, T> Mono<Answer<T>> change(String script, String key, String[] values, ScriptOutput<R> output,
-            Function<R, T> parser, Duration timeout, Mono<Answer<T>> silently) {
+    /** @param call sends the script that publishes */
+    <R, T> Mono<Answer<T>> change(String script, String key, String[] values, ReplyType<R> output,
+            Function<StoreRequest<R>, Mono<Answer<T>>> call, Mono<Answer<T>> silently) {
         PubSub pubSub = connections.to(key).pubSub();
         StoreRequest<R> request = pubSub == null ? null : pubSub.publishing(script, key, values, output);
         if (pubSub == null || request == null) {
             return silently;
         }
-        return new StoreCall<R, T>(connections, request, parser, timeout)
+        return call.apply(request)
                 .doOnNext(accepted -> pubSub.scriptAccepted())
                 .onErrorResume(StoreFailure.class, failure -> !pubSub.mayRejectScripts(failure.getCause())
                         ? Mono.error(failure)

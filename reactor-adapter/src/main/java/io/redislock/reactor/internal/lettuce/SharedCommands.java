@@ -6,7 +6,7 @@ import io.redislock.internal.protocol.LockScript;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.SharedBatch;
-import io.redislock.reactor.internal.lettuce.command.ScriptOutput;
+import io.redislock.reactor.internal.lettuce.command.ReplyType;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.StoreCall;
@@ -53,11 +53,11 @@ record SharedCommands(Connections connections, Notifications notifications) impl
         String[] values = {"batch", key.sharing().header(), Long.toString(batch.expiry().toMillis()),
             batch.tokens().stream().map(OwnerToken::value).collect(Collectors.joining()),
             Integer.toString(key.sharing().limit()), batch.changesOnTheWire()};
-        Mono<Answer<SharedBatch.Reply>> silently = new StoreCall<>(connections,
-                StoreRequest.listScript(LockScript.SHARED, key.onTheWire(), values), batch::parse, timeout);
+        Function<StoreRequest<List<Long>>, Mono<Answer<SharedBatch.Reply>>> call =
+                request -> new StoreCall<>(connections, request, batch::parse, timeout);
+        StoreRequest<List<Long>> silent = StoreRequest.listScript(LockScript.SHARED, key.onTheWire(), values);
         return notifications.subscribingIfBusy(key.onTheWire(), notifications.change(LockScript.SHARED.source(),
-                key.onTheWire(), values, ScriptOutput.INTEGERS, batch::parse, timeout, silently),
-                SharedBatch.Reply::isBusy);
+                key.onTheWire(), values, ReplyType.INTEGERS, call, call.apply(silent)), SharedBatch.Reply::isBusy);
     }
 
     private static String[] values(String operation, LockKey key, String owner, Duration expiry) {

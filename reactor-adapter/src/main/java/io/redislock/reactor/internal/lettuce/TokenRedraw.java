@@ -2,25 +2,21 @@ package io.redislock.reactor.internal.lettuce;
 
 import io.lettuce.core.RedisChannelHandler;
 import io.lettuce.core.RedisConnectionStateListener;
+import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.time.LibraryThreads;
 import java.net.SocketAddress;
 
-/** Draws the random part of owner tokens anew for each new connection, on a thread that may block. */
-public final class TokenRedraw implements RedisConnectionStateListener {
+/** Draws the random part of owner tokens anew for each new socket, on a thread that may block. */
+public record TokenRedraw(OwnerTokens tokens) implements RedisConnectionStateListener {
 
-    private final OwnerTokens tokens;
-
-    public TokenRedraw(OwnerTokens tokens) {
-        this.tokens = tokens;
+    public void opened(StatefulRedisConnection<String, String> connection) {
+        connection.addListener(this);
+        LibraryThreads.connecting().schedule(tokens::redraw);
     }
 
     @Override
     public void onRedisConnected(RedisChannelHandler<?, ?> connection, SocketAddress socketAddress) {
-        now();
-    }
-
-    public void now() {
         LibraryThreads.connecting().schedule(tokens::redraw);
     }
 }

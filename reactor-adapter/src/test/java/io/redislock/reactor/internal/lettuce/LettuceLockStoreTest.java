@@ -3,7 +3,7 @@ package io.redislock.reactor.internal.lettuce;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.codec.StringCodec;
-import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.TestConnections;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.LockStoreContract;
 import io.redislock.testsupport.RedisServer;
@@ -21,7 +21,7 @@ class LettuceLockStoreTest extends LockStoreContract {
     static void connect() {
         client = RedisClient.create(RedisServer.shared().uri());
         connection = client.connect();
-        store = new LettuceLockStore(Connections.toPrimary(client.connect(StringCodec.UTF8), Mono.never()));
+        store = new LettuceLockStore(TestConnections.toPrimary(client.connect(StringCodec.UTF8), Mono.never()));
     }
 
     @AfterAll

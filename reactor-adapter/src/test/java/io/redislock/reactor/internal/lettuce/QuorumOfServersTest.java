@@ -2,7 +2,7 @@ package io.redislock.reactor.internal.lettuce;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.codec.StringCodec;
-import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.TestConnections;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.LockStoreContract;
 import io.redislock.reactor.internal.store.quorum.QuorumLockStore;
@@ -27,7 +27,7 @@ class QuorumOfServersTest extends LockStoreContract {
             CLIENTS.add(RedisClient.create(SERVERS.get(i).uri()));
         }
         store = new QuorumLockStore(CLIENTS.stream().<LockStore>map(client -> new LettuceLockStore(
-                Connections.toPrimary(client.connect(StringCodec.UTF8), Mono.never()))).toList());
+                TestConnections.toPrimary(client.connect(StringCodec.UTF8), Mono.never()))).toList());
     }
 
     @AfterAll

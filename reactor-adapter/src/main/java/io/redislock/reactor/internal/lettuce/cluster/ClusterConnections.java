@@ -41,7 +41,7 @@ import reactor.util.Loggers;
  * </pre>
  * Refreshes run in the background, and no command waits for one.
  */
-public final class ClusterConnections extends Connections {
+public final class ClusterConnections implements Connections {
 
     private static final Duration PAUSE = Duration.ofMillis(50);
     /** How long start-up waits for the other masters once one is connected. They go on connecting after that. */
@@ -107,10 +107,6 @@ public final class ClusterConnections extends Connections {
         return SlotHash.getSlot(StringCodec.UTF8.encodeKey(key));
     }
 
-    private Predicate<String> keysOf(String address) {
-        return key -> slots.masterOf(slotOf(key)).equals(address);
-    }
-
     /** Connected when the first command is sent. */
     private PrimaryConnection at(String address) {
         PrimaryConnection known = connections.get(address);
@@ -139,7 +135,7 @@ public final class ClusterConnections extends Connections {
     }
 
     private void track(String address, PrimaryConnection server, KeyWatcher to) {
-        Predicate<String> keys = keysOf(address);
+        Predicate<String> keys = key -> slots.masterOf(slotOf(key)).equals(address);
         // A node without slots has nothing to report, and as a replica it would fail the probe for writes.
         Mono<StatefulRedisConnection<String, String>> subscribing = Time.SYSTEM.delay(SLOTS_CHECK).repeat()
                 .startWith(0L).filter(tick -> slots.masters().contains(address)).next()
@@ -150,9 +146,10 @@ public final class ClusterConnections extends Connections {
     // ---- where a slot is ------------------------------------------------------------------------------------------
 
     @Override
-    public @Nullable Consumer<StoreCommand<?>> redirection(String key, StoreCommand<?> refused, String error) {
-        String from = addressOf(PrimaryConnection.of(refused));
-        Consumer<StoreCommand<?>> afterPause = again -> later(() -> to(key).send(again));
+    public @Nullable Consumer<StoreCommand<?>> redirection(String key, PrimaryConnection server,
+            StoreCommand<?> refused, String error) {
+        String from = addressOf(server);
+        Consumer<StoreCommand<?>> afterPause = again -> Time.SYSTEM.schedule(() -> to(key).send(again), PAUSE);
         RedisError kind = RedisError.of(error);
         if ((kind == RedisError.MOVED || kind == RedisError.ASK) && Redirection.address(error, from).equals(from)) {
             addresses.doubt(from);
@@ -190,10 +187,6 @@ public final class ClusterConnections extends Connections {
         if (refusal != null && askingRefused.compareAndSet(false, true)) {
             LOG.warn("A redirect cannot be followed: {}", refusal);
         }
-    }
-
-    private static void later(Runnable sending) {
-        Time.SYSTEM.schedule(sending, PAUSE);
     }
 
     private String addressOf(PrimaryConnection connection) {

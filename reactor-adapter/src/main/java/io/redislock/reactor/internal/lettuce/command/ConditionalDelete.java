@@ -29,12 +29,7 @@ public enum ConditionalDelete implements ProtocolKeyword {
 
     /** Succeeds, without deleting anything, if the server knows the command and the user may run it. */
     public StoreRequest<Long> trial(String key) {
-        return new StoreRequest<>(key) {
-            @Override
-            public StoreCommand<Long> command(StoreCommand.Listener<Long> listener) {
-                return delete(key, "redislock:no-owner-7f3a9c51", new IntegerOutput<>(StringCodec.UTF8), listener);
-            }
-        };
+        return new StoreRequest.Plain<>(this, key, ReplyType.INTEGER, arguments(key, "redislock:no-owner-7f3a9c51"));
     }
 
     /** Answers as {@link LockScript#RELEASE} does, and falls back to it. */
@@ -42,10 +37,8 @@ public enum ConditionalDelete implements ProtocolKeyword {
         return new Deletion(key, value);
     }
 
-    private StoreCommand<Long> delete(String key, String value, CommandOutput<String, String, Long> output,
-            StoreCommand.Listener<Long> listener) {
-        return new StoreCommand<>(this, output, this == DELEX ? Words.of(key, "IFEQ", value) : Words.of(key, value),
-                listener);
+    private RespArguments arguments(String key, String value) {
+        return this == DELEX ? RespArguments.of(key, "IFEQ", value) : RespArguments.of(key, value);
     }
 
     private final class Deletion extends StoreRequest<Long> {
@@ -62,22 +55,19 @@ public enum ConditionalDelete implements ProtocolKeyword {
 
         @Override
         public StoreCommand<Long> command(StoreCommand.Listener<Long> listener) {
-            return delete(key(), value, new Deleted(), listener);
+            return new StoreCommand<>(ConditionalDelete.this, new Deleted(), arguments(key(), value), listener);
         }
 
         @Override
         public @Nullable StoreCommand<Long> reworded(StoreCommand<Long> refused, String error,
                 StoreCommand.Listener<Long> listener) {
             if (error.equals(NOT_DELETED)) {
-                return new StoreCommand<>(CommandType.GET, new AbsentOrOther(value), Words.of(key()), listener);
+                return new StoreCommand<>(CommandType.GET, new AbsentOrOther(value), RespArguments.of(key()), listener);
             }
-            StoreRequest<Long> script = script(LockScript.RELEASE, key(), new String[] {value});
+            StoreRequest<Long> script = script(LockScript.RELEASE, key(), value);
             RedisError kind = RedisError.of(error);
             if (refused.getType() != ConditionalDelete.this) {
                 return script.reworded(refused, error, listener);
-            }
-            if (kind.rulesOutCommand()) {
-                refused.sender().releaseByScript();
             }
             return kind.rulesOutCommand() || kind == RedisError.OTHER ? script.command(listener) : null;
         }

@@ -24,38 +24,31 @@ public final class PublishingScript {
         this.sha1 = Base16.digest(source.getBytes(StandardCharsets.UTF_8));
     }
 
-    public <R> StoreRequest<R> request(String key, String[] values, ScriptOutput<R> output, String channel,
+    public <R> StoreRequest<R> request(String key, String[] values, ReplyType<R> output, String channel,
             String message) {
         String[] all = Arrays.copyOf(values, values.length + 2);
         all[values.length] = channel;
         all[values.length + 1] = message;
-        return new Repeated<>(new StoreRequest.Script<>(source, sha1, key, List.of(), all, output));
+        return new Repeated<>(key, all, output);
     }
 
     /** Is sent once more after an error that says nothing, so that the message is not lost to a passing fault. */
-    private static final class Repeated<R> extends StoreRequest<R> {
+    private final class Repeated<R> extends StoreRequest.Script<R> {
 
-        private final StoreRequest<R> script;
         private volatile boolean repeated;
 
-        Repeated(StoreRequest<R> script) {
-            super(script.key());
-            this.script = script;
-        }
-
-        @Override
-        public StoreCommand<R> command(StoreCommand.Listener<R> listener) {
-            return script.command(listener);
+        Repeated(String key, String[] values, ReplyType<R> output) {
+            super(source, sha1, key, List.of(), values, output);
         }
 
         @Override
         public @Nullable StoreCommand<R> reworded(StoreCommand<R> refused, String error,
                 StoreCommand.Listener<R> listener) {
             if (repeated || RedisError.of(error) != RedisError.OTHER) {
-                return script.reworded(refused, error, listener);
+                return super.reworded(refused, error, listener);
             }
             repeated = true;
-            return script.command(listener);
+            return command(listener);
         }
     }
 }

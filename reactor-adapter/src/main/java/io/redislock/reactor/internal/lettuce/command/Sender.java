@@ -14,10 +14,4 @@ public interface Sender {
 
     /** Whether the event loop has been stuck in one task for a long time. */
     boolean isBlocked();
-
-    /** The server does not know the plain commands of an acquisition. */
-    void acquireByScript();
-
-    /** The server has refused a {@link ConditionalDelete}. */
-    void releaseByScript();
 }

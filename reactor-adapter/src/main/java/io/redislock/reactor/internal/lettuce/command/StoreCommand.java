@@ -60,7 +60,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
         }
 
         /** Whether the command is about a key that the library keeps beside a lock. */
-        default boolean isUpkeep() {
+        default boolean isHelper() {
             return false;
         }
     }
@@ -93,7 +93,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
     private static final int BEGUN = 1;
     private static final int GONE = 2;
 
-    private final Words words;
+    private final RespArguments arguments;
     private final Listener<R> listener;
     private volatile int sending;
     private boolean asksFirst;
@@ -107,9 +107,10 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
     /** Lettuce's callbacks for the end of the command; {@link #OVER} once they have run. */
     private volatile @Nullable BiConsumer<? super R, Throwable> onEnd;
 
-    StoreCommand(ProtocolKeyword type, CommandOutput<String, String, R> output, Words words, Listener<R> listener) {
+    StoreCommand(ProtocolKeyword type, CommandOutput<String, String, R> output, RespArguments arguments,
+            Listener<R> listener) {
         super(type, output);
-        this.words = words;
+        this.arguments = arguments;
         this.listener = listener;
     }
 
@@ -154,7 +155,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
      *
      * @param type of a command that only reads: it is sent even if this one is withdrawn at the last moment
      */
-    <S> StoreCommand<R> followedBy(ProtocolKeyword type, CommandOutput<String, String, S> output, Words args) {
+    <S> StoreCommand<R> followedBy(CommandType type, CommandOutput<String, String, S> output, RespArguments args) {
         second = new StoreCommand<>(type, output, args, new Listener<>() {
 
             @Override
@@ -198,7 +199,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
 
     /** Whether it only serves other commands, and so needs no span of its own. */
     public boolean isHelper() {
-        return getType() == CommandType.PTTL || getType() == CommandType.PING || listener.isUpkeep();
+        return getType() == CommandType.PTTL || getType() == CommandType.PING || listener.isHelper();
     }
 
     /** How many commands {@link #addTo} adds. */
@@ -305,7 +306,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
 
     @Override
     public CommandArgs<String, String> getArgs() {
-        return words.toArgs();
+        return arguments.toArgs();
     }
 
     @Override
@@ -314,7 +315,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
         if (outbox != null) {
             outbox.encoding();
         }
-        words.encode(getType(), buf);
+        arguments.encode(getType(), buf);
         if (isDone() && outbox != null) {
             outbox.afterwards(false, listener::onWrittenLate);
         }

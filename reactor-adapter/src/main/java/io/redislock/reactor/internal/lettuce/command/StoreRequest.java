@@ -1,16 +1,11 @@
 package io.redislock.reactor.internal.lettuce.command;
 
-import io.lettuce.core.codec.StringCodec;
-import io.lettuce.core.output.CommandOutput;
-import io.lettuce.core.output.IntegerOutput;
-import io.lettuce.core.output.StatusOutput;
 import io.lettuce.core.protocol.CommandType;
+import io.lettuce.core.protocol.ProtocolKeyword;
 import io.redislock.internal.protocol.LockScript;
-import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -35,13 +30,13 @@ public abstract class StoreRequest<R> {
         return key;
     }
 
-    public static StoreRequest<Long> script(LockScript script, String key, String[] values) {
+    public static StoreRequest<Long> script(LockScript script, String key, String... values) {
         return Script.of(script, key, NONE, values);
     }
 
     /** A script that answers a list. */
     public static StoreRequest<List<Long>> listScript(LockScript script, String key, String[] values) {
-        return new Script<>(script.source(), script.sha1(), key, NONE, values, ScriptOutput.INTEGERS);
+        return new Script<>(script.source(), script.sha1(), key, NONE, values, ReplyType.INTEGERS);
     }
 
     /** A script that also uses companions of the key. */
@@ -56,39 +51,38 @@ public abstract class StoreRequest<R> {
     }
 
     public static StoreRequest<Optional<String>> get(String key) {
-        return new Plain<>(CommandType.GET, key, ValueIfPresent::new, Words.of(key));
+        return new Plain<>(CommandType.GET, key, ReplyType.VALUE, RespArguments.of(key));
     }
 
     /** SET .. GET, which Redis knows since 6.2. */
     public static StoreRequest<Optional<String>> swap(String key, String value, String expiryMillis) {
-        return new Plain<>(CommandType.SET, key, ValueIfPresent::new, Words.of(key, value, "GET", "PX", expiryMillis));
+        return new Plain<>(CommandType.SET, key, ReplyType.VALUE,
+                RespArguments.of(key, value, "GET", "PX", expiryMillis));
     }
 
     public static StoreRequest<Long> expire(String key, String expiryMillis) {
-        return new Plain<>(CommandType.PEXPIRE, key, () -> new IntegerOutput<>(StringCodec.UTF8),
-                Words.of(key, expiryMillis));
+        return new Plain<>(CommandType.PEXPIRE, key, ReplyType.INTEGER, RespArguments.of(key, expiryMillis));
     }
 
     /** Sets an empty key, even when memory is full: Redis lets a script finish that has begun to write. */
     public static StoreRequest<String> mark(String key, String expiryMillis) {
         String script = "redis.call('DEL', KEYS[1]) return redis.call('SET', KEYS[1], '', 'PX', ARGV[1])";
-        return new Plain<>(CommandType.EVAL, key, () -> new StatusOutput<>(StringCodec.UTF8),
-                Words.ofScript(script, key, NONE, new String[] {expiryMillis}));
+        return new Plain<>(CommandType.EVAL, key, ReplyType.STATUS,
+                RespArguments.ofScript(script, key, NONE, new String[] {expiryMillis}));
     }
 
     public static StoreRequest<String> set(String key, String value, String expiryMillis) {
-        return new Plain<>(CommandType.SET, key, () -> new StatusOutput<>(StringCodec.UTF8),
-                Words.of(key, value, "PX", expiryMillis));
+        return new Plain<>(CommandType.SET, key, ReplyType.STATUS, RespArguments.of(key, value, "PX", expiryMillis));
     }
 
     /** A rarely used script that answers a string or nil. */
     public static StoreRequest<Optional<String>> eval(String script, String key, String... values) {
-        return new Plain<>(CommandType.EVAL, key, ValueIfPresent::new, Words.ofScript(script, key, NONE, values));
+        return new Plain<>(CommandType.EVAL, key, ReplyType.VALUE, RespArguments.ofScript(script, key, NONE, values));
     }
 
     /** Asks for an answer only. */
     public static StoreRequest<String> ping() {
-        return new Plain<>(CommandType.PING, NO_KEY, () -> new StatusOutput<>(StringCodec.UTF8), Words.of());
+        return new Plain<>(CommandType.PING, NO_KEY, ReplyType.STATUS, RespArguments.of());
     }
 
     /** A plain command, or EVALSHA. */
@@ -100,26 +94,13 @@ public abstract class StoreRequest<R> {
         return null;
     }
 
-    /** What GET answers. */
-    private static final class ValueIfPresent extends CommandOutput<String, String, Optional<String>> {
+    static final class Plain<R> extends StoreRequest<R> {
 
-        ValueIfPresent() {
-            super(StringCodec.UTF8, Optional.empty());
-        }
+        private final ProtocolKeyword type;
+        private final ReplyType<R> output;
+        private final RespArguments args;
 
-        @Override
-        public void set(@Nullable ByteBuffer value) {
-            output = Optional.ofNullable(value).map(codec::decodeValue);
-        }
-    }
-
-    private static final class Plain<R> extends StoreRequest<R> {
-
-        private final CommandType type;
-        private final Supplier<CommandOutput<String, String, R>> output;
-        private final Words args;
-
-        Plain(CommandType type, String key, Supplier<CommandOutput<String, String, R>> output, Words args) {
+        Plain(ProtocolKeyword type, String key, ReplyType<R> output, RespArguments args) {
             super(key);
             this.type = type;
             this.output = output;
@@ -128,20 +109,20 @@ public abstract class StoreRequest<R> {
 
         @Override
         public StoreCommand<R> command(StoreCommand.Listener<R> listener) {
-            return new StoreCommand<>(type, output.get(), args, listener);
+            return new StoreCommand<>(type, output.create(), args, listener);
         }
     }
 
-    static final class Script<R> extends StoreRequest<R> {
+    static class Script<R> extends StoreRequest<R> {
 
         private final String source;
         private final String sha1;
         private final List<String> companions;
         private final String[] values;
-        private final ScriptOutput<R> output;
+        private final ReplyType<R> output;
 
         Script(String source, String sha1, String key, List<String> companions, String[] values,
-                ScriptOutput<R> output) {
+                ReplyType<R> output) {
             super(key);
             this.source = source;
             this.sha1 = sha1;
@@ -151,7 +132,7 @@ public abstract class StoreRequest<R> {
         }
 
         static Script<Long> of(LockScript script, String key, List<String> companions, String[] values) {
-            return new Script<>(script.source(), script.sha1(), key, companions, values, ScriptOutput.INTEGER);
+            return new Script<>(script.source(), script.sha1(), key, companions, values, ReplyType.INTEGER);
         }
 
         @Override
@@ -166,8 +147,8 @@ public abstract class StoreRequest<R> {
         }
 
         private StoreCommand<R> command(CommandType type, String text, StoreCommand.Listener<R> listener) {
-            return new StoreCommand<>(type, output.create(), Words.ofScript(text, key(), companions, values), listener)
-                    .running(source);
+            return new StoreCommand<>(type, output.create(), RespArguments.ofScript(text, key(), companions, values),
+                    listener).running(source);
         }
     }
 
@@ -216,9 +197,9 @@ public abstract class StoreRequest<R> {
         @Override
         public StoreCommand<Long> command(StoreCommand.Listener<Long> listener) {
             AcquireOutput output = new AcquireOutput(token);
-            Words set = Words.of(key(), token, "NX", "GET", "PX", expiryMillis);
+            RespArguments set = RespArguments.of(key(), token, "NX", "GET", "PX", expiryMillis);
             return new StoreCommand<>(CommandType.SET, output, set, listener)
-                    .followedBy(CommandType.PTTL, output.remaining(), Words.of(key()));
+                    .followedBy(CommandType.PTTL, output.remaining(), RespArguments.of(key()));
         }
 
         @Override
@@ -231,9 +212,6 @@ public abstract class StoreRequest<R> {
             RedisError kind = RedisError.of(error);
             if (refused.getType() != CommandType.SET) {
                 return script.reworded(refused, error, listener);
-            }
-            if (kind == RedisError.UNSUPPORTED) {
-                refused.sender().acquireByScript();
             }
             // A full server refuses SET even if the key exists. The script then says that it does. And an error that
             // we do not know may be this server's way to say that it lacks the options.

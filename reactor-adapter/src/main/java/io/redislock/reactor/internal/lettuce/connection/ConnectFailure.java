@@ -1,8 +1,10 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
+import io.lettuce.core.RedisBusyException;
 import io.lettuce.core.RedisCommandExecutionException;
 import io.lettuce.core.RedisCommandTimeoutException;
 import io.lettuce.core.RedisConnectionException;
+import io.netty.channel.ConnectTimeoutException;
 import java.util.List;
 import java.util.concurrent.TimeoutException;
 import java.util.stream.Collectors;
@@ -27,13 +29,24 @@ public final class ConnectFailure {
 
     /** The message of a failure, followed by the server's error reply or else the root cause. */
     public static String describe(Throwable failure) {
-        Throwable root = failure;
-        while (root.getCause() != null) {
-            root = root.getCause();
-        }
-        Throwable reason = related(failure, MAX_DEPTH)
-                .filter(RedisCommandExecutionException.class::isInstance).findFirst().orElse(root);
+        Throwable reason = related(failure, MAX_DEPTH).filter(RedisCommandExecutionException.class::isInstance)
+                .findFirst().orElse(rootOf(failure));
+        return describe(failure, reason);
+    }
+
+    static String describe(Throwable failure, Throwable reason) {
         return failure.getMessage() + (reason == failure ? "" : ": " + reason.getMessage());
+    }
+
+    static Throwable rootOf(Throwable failure) {
+        Throwable cause = failure.getCause();
+        return cause == null ? failure : rootOf(cause);
+    }
+
+    /** Whether a pause of the server would explain the failure. */
+    static boolean isSilence(Throwable failure) {
+        return isTimeout(failure) || related(failure, MAX_DEPTH)
+                .anyMatch(each -> each instanceof ConnectTimeoutException || each instanceof RedisBusyException);
     }
 
     static boolean isTimeout(Throwable failure) {

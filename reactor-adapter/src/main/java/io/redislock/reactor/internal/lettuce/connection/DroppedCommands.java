@@ -38,7 +38,7 @@ final class DroppedCommands {
             Outbox connection = primary.outbox(); // the next one asks for itself
             StatefulRedisConnection<String, String> open = connection.connection();
             Duration timeout = ConnectTimeout.atLeastShortest(open == null ? Duration.ZERO : open.getTimeout());
-            new StoreCall<>(primary, StoreRequest.ping(), reply -> reply, timeout)
+            new StoreCall<>(anyKey -> primary, StoreRequest.ping(), reply -> reply, timeout)
                     .retryWhen(Retry.indefinitely().filter(failure -> primary.outbox() == connection
                             && failure instanceof StoreFailure store && store.isTimeout()))
                     .subscribe(answer -> end(before), failure -> end(before)); // a refusal is an answer as well

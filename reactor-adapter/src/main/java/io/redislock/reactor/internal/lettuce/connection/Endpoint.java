@@ -12,12 +12,17 @@ import io.lettuce.core.codec.StringCodec;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.lettuce.command.Redirection;
 import io.redislock.reactor.internal.lettuce.loop.Dialing;
+import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.List;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Scheduler;
+import reactor.util.context.ContextView;
 
 /**
  * Opens connections to one URI. A connection that arrives after a cancel is closed, so an operator that can drop a
@@ -137,13 +142,33 @@ public final class Endpoint {
 
     static Mono<StatefulRedisConnection<String, String>> closedOnCancel(
             Supplier<Mono<StatefulRedisConnection<String, String>>> opening) {
-        return OwnConnections.closed(Endpoint::close, null, opening);
+        return closedOnCancel(Endpoint::close, null, opening);
     }
 
-    /** The shutdown of the client may have come first, and Lettuce warns of a second close. */
-    public static void close(StatefulRedisConnection<String, String> connection) {
-        if (!(connection instanceof RedisChannelHandler<?, ?> handler && handler.isClosed())) {
-            connection.closeAsync();
-        }
+    /** A connection, or what is made of it, that is closed when it comes after a cancel. */
+    public static <T> Mono<T> closedOnCancel(Consumer<? super T> closing, @Nullable Scheduler scheduler,
+            Supplier<Mono<T>> opening) {
+        return new MonoDiscardOnCancel<>(() -> new MonoDiscardOnCancel.Source<>() {
+
+            @Override
+            public Mono<T> run() {
+                return opening.get();
+            }
+
+            @Override
+            public void abandon(T unwanted, ContextView context) {
+                closing.accept(unwanted);
+            }
+        }, scheduler);
+    }
+
+    /** Begins to close, and returns what completes when that is done. */
+    public static Mono<Void> close(StatefulRedisConnection<String, String> connection) {
+        // The shutdown of the client may have come first, and Lettuce warns of a second close.
+        return isClosed(connection) ? Mono.empty() : Mono.fromFuture(connection.closeAsync(), true);
+    }
+
+    static boolean isClosed(@Nullable StatefulRedisConnection<String, String> connection) {
+        return connection instanceof RedisChannelHandler<?, ?> handler && handler.isClosed();
     }
 }

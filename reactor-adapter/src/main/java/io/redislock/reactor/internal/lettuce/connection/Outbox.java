@@ -48,7 +48,6 @@ public final class Outbox implements Sender {
     /** Tried at 1 to 512 in flight: a quarter has less throughput at 16, an eighth two thirds of it. */
     private static final int SHARE = 2;
 
-
     private static final int NONE = 0;
     /** There is a task that will send all unsent commands. */
     private static final int PENDING = 1;
@@ -92,16 +91,6 @@ public final class Outbox implements Sender {
         return primary;
     }
 
-    @Override
-    public void acquireByScript() {
-        primary.acquire(Acquiring.SCRIPT);
-    }
-
-    @Override
-    public void releaseByScript() {
-        primary.releasing().byScript();
-    }
-
     public @Nullable StatefulRedisConnection<String, String> connection() {
         return connection;
     }
@@ -130,7 +119,9 @@ public final class Outbox implements Sender {
         inFlight.incrementAndGet();
         EventExecutor loop = eventLoop;
         if (loop == null) {
-            dispatch(command);
+            List<RedisCommand<String, String, ?>> alone = new ArrayList<>();
+            command.addTo(alone);
+            dispatch(alone);
             return;
         }
         unsent.add(command);
@@ -161,13 +152,11 @@ public final class Outbox implements Sender {
     /** Runs something that sends several commands, which are written together. */
     public void together(Runnable sending) {
         EventExecutor loop = eventLoop;
-        if (loop == null) {
+        if (loop != null && !loop.inEventLoop()) {
+            togetherOffTheLoop(loop, sending);
+        } else if (loop == null || held) {
             sending.run();
-        } else if (loop.inEventLoop()) {
-            if (held) {
-                sending.run();
-                return;
-            }
+        } else {
             held = true;
             try {
                 sending.run();
@@ -175,8 +164,6 @@ public final class Outbox implements Sender {
                 held = false;
                 sendIfMany(loop);
             }
-        } else {
-            togetherOffTheLoop(loop, sending);
         }
     }
 
@@ -316,12 +303,6 @@ public final class Outbox implements Sender {
 
     private @Nullable StoreCommand<?> nextUnsent() {
         return requestQueue == null ? unsent.poll() : requestQueue.nextThatFits();
-    }
-
-    private void dispatch(StoreCommand<?> command) {
-        List<RedisCommand<String, String, ?>> alone = new ArrayList<>();
-        command.addTo(alone);
-        dispatch(alone);
     }
 
     private void dispatch(List<RedisCommand<String, String, ?>> batch) {

@@ -22,7 +22,6 @@ import reactor.core.publisher.Mono;
 /** One connection, to a Redis or to the primary of several. */
 public final class OwnConnection extends OwnConnections {
 
-
     /** Never set. It is written to find out whether a server accepts writes. */
     public static final String UNUSED_KEY = "redislock:never-set";
 
@@ -55,7 +54,11 @@ public final class OwnConnection extends OwnConnections {
 
     @Override
     public Mono<Connections> connecting(Consumer<StatefulRedisConnection<String, String>> opened) {
-        return first().map(connection -> connections(opened, connection));
+        return first().doOnNext(opened).map(first -> {
+            PrimaryConnection server = new PrimaryConnection(primary().doOnNext(opened), first.getOptions());
+            server.replace(first);
+            return new SingleServer(server, beside(), subscriber(), unusedKey);
+        });
     }
 
     private Mono<StatefulRedisConnection<String, String>> first() {
@@ -109,15 +112,9 @@ public final class OwnConnection extends OwnConnections {
 
     /** Connects when the first command is sent. */
     public Connections connectingLater(Consumer<StatefulRedisConnection<String, String>> opened) {
-        return new PrimaryConnection(primary().doOnNext(opened), client.getOptions())
-                .subscribingBy(subscriber(), unusedKey);
-    }
-
-    private Connections connections(Consumer<StatefulRedisConnection<String, String>> opened,
-            StatefulRedisConnection<String, String> first) {
-        opened.accept(first);
-        return new PrimaryConnection(first, primary().doOnNext(opened), beside())
-                .subscribingBy(subscriber(), unusedKey);
+        Mono<StatefulRedisConnection<String, String>> another = primary().doOnNext(opened);
+        return new SingleServer(new PrimaryConnection(another, client.getOptions()), another, subscriber(),
+                unusedKey);
     }
 
     // ---- the primary among several addresses, or behind one that may have changed ---------------------------------
@@ -165,11 +162,8 @@ public final class OwnConnection extends OwnConnections {
     }
 
     private List<RedisURI> addresses() {
-        return uris.isEmpty() ? List.of(addressOf(client)) : uris;
-    }
-
-    private static RedisURI addressOf(RedisClient client) {
-        return (RedisURI) HiddenField.SERVER_URI.of(client, "the address of the client: give the builder a uri, so "
-                + "that a connection that no longer leads to the primary can be replaced");
+        return !uris.isEmpty() ? uris : List.of((RedisURI) HiddenField.SERVER_URI.of(client, "the address of the "
+                + "client: give the builder a uri, so that a connection that no longer leads to the primary can be "
+                + "replaced"));
     }
 }

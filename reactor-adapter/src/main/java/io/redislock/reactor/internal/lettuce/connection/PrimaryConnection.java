@@ -17,11 +17,9 @@ import io.redislock.reactor.internal.time.Time;
 import java.io.IOException;
 import java.net.SocketAddress;
 import java.time.Duration;
-import java.util.Objects;
+import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
-import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -38,118 +36,59 @@ import reactor.core.publisher.Mono;
  *      +---- answers after all, reconnected, or replaced -----------+-------------------------------+
  * </pre>
  *
- * <p>What the old connection has not answered is sent again on the new one, as Lettuce does after a reconnect.
+ * <p>{@link ConnectionMonitor} decides when to try. What the old connection has not answered is sent again on the new
+ * one, as Lettuce does after a reconnect. There is one {@link Outbox} for each of Lettuce's connections, and one
+ * {@link Session} for each of their sockets. Both are exchanged under this object's monitor, and ended outside it,
+ * because that runs the callbacks of commands.
  */
-public final class PrimaryConnection extends Connections implements RedisConnectionStateListener {
+public final class PrimaryConnection implements RedisConnectionStateListener {
 
-    /** Long enough for a slow command of another client; a search that was not necessary ends with the next answer. */
-    private static final Duration SILENCE = Duration.ofMillis(500);
-    /** Lettuce reconnects at once where that is possible, and a slow server may still answer. */
-    private static final Duration FIRST_PAUSE = Duration.ofMillis(250);
     private static final String NO_CONNECTION = "there is no connection";
 
-    private static final AtomicIntegerFieldUpdater<PrimaryConnection> CHECKING =
-            AtomicIntegerFieldUpdater.newUpdater(PrimaryConnection.class, "checking");
-
-    private final Mono<StatefulRedisConnection<String, String>> another;
-    private final Mono<StatefulRedisConnection<String, String>> beside;
-    private final ConnectionSearch search;
+    private final ConnectionMonitor monitor;
     private final Deadlines timeouts = new Deadlines(Time.SYSTEM);
     private final Window window;
     /** To be sent when a server accepts them, unless they are withdrawn before. */
     private final Queue<StoreCommand<?>> parked = new ConcurrentLinkedQueue<>();
     /** Only where the client may drop commands. */
     private final @Nullable DroppedCommands dropped;
-    private volatile Outbox outbox;
-    private volatile Session session;
-    /** Whether something was read since the last check. */
-    private volatile boolean heard;
-    private volatile int checking;
+    private volatile Outbox outbox = new Outbox(this, null);
+    private volatile Session session = new Session(outbox);
     private volatile @Nullable Tracking tracking;
-    private Mono<StatefulRedisConnection<String, String>> subscriber = Mono.never();
-    private String unusedKey = "";
     /** Only a replacement helps: this server answers, but accepts no writes. */
     private volatile boolean refusing;
     private volatile boolean closed;
-    private volatile Acquiring acquiring = Acquiring.FIRST;
-    private volatile Releasing releasing = new Releasing(this);
 
     /**
-     * @param connection used and closed by this alone
+     * Connects when the first command is sent, unless {@link #replace} is called before.
+     *
      * @param another opens a further connection that leads to a primary, or fails; a cancelled one is closed
      */
-    public PrimaryConnection(StatefulRedisConnection<String, String> connection,
-            Mono<StatefulRedisConnection<String, String>> another) {
-        this(connection, another, another);
-    }
-
-    /** @param beside for {@link #openBeside} */
-    PrimaryConnection(StatefulRedisConnection<String, String> connection,
-            Mono<StatefulRedisConnection<String, String>> another,
-            Mono<StatefulRedisConnection<String, String>> beside) {
-        this(another, beside, connection.getOptions());
-        outbox = new Outbox(this, connection);
-        session = new Session(outbox);
-        connection.addListener(this);
-    }
-
-    /** Is connected when the first command is sent. */
     public PrimaryConnection(Mono<StatefulRedisConnection<String, String>> another, ClientOptions options) {
-        this(another, another, options);
-    }
-
-    private PrimaryConnection(Mono<StatefulRedisConnection<String, String>> another,
-            Mono<StatefulRedisConnection<String, String>> beside, ClientOptions options) {
-        this.another = another;
-        this.beside = beside;
-        this.search = new ConnectionSearch(Mono.defer(this::tryAnother), this::mayStillAnswer, Time.SYSTEM);
+        this.monitor = new ConnectionMonitor(Mono.defer(() -> tryAnother(another)), this::awaitsReplies,
+                () -> isOpen() && !refusing, Time.SYSTEM);
         this.dropped = options.getReplayFilter() == ClientOptions.DEFAULT_REPLAY_FILTER
                 ? null : new DroppedCommands(this);
-        this.outbox = new Outbox(this, null);
-        this.session = new Session(outbox);
         // An acquisition is two commands, and half of the client's queue is left to renewals and releases.
         this.window = new Window(Time.SYSTEM, options.getRequestQueueSize() / 4, task -> session.execute(task));
     }
 
     /** The connection that a command was sent on. */
-    public static PrimaryConnection of(StoreCommand<?> sent) {
+    static PrimaryConnection of(StoreCommand<?> sent) {
         return ((Outbox) sent.sender()).primary();
-    }
-
-    @Override
-    public PrimaryConnection to(String key) {
-        return this;
-    }
-
-    @Override
-    public Mono<StatefulRedisConnection<String, String>> openBeside(PrimaryConnection server) {
-        return beside;
-    }
-
-    @Override
-    public @Nullable Consumer<StoreCommand<?>> redirection(String key, StoreCommand<?> refused, String error) {
-        return null;
-    }
-
-    /** Sets how to open a Pub/Sub connection to the primary. To be called before {@link #watch}. */
-    PrimaryConnection subscribingBy(Mono<StatefulRedisConnection<String, String>> connecting, String unusedKey) {
-        this.subscriber = connecting;
-        this.unusedKey = unusedKey;
-        return this;
-    }
-
-    @Override
-    public void watch(KeyWatcher watcher) {
-        track(watcher, key -> true, new PubSub(subscriber, false, unusedKey, watcher, key -> true));
     }
 
     /** Lets the server report changes of keys, of which it has these. To be called once. */
     public void track(KeyWatcher watcher, Predicate<String> keys, PubSub fallback) {
-        Tracking made = new Tracking(watcher, keys, fallback, () -> session.ended());
-        tracking = made;
-        StatefulRedisConnection<String, String> present = outbox.connection();
-        if (present != null) {
-            made.connected(present);
+        tracking = new Tracking(watcher, keys, fallback, () -> session.ended());
+        switchTrackingOn();
+    }
+
+    private void switchTrackingOn() {
+        Tracking present = tracking;
+        StatefulRedisConnection<String, String> connection = outbox.connection();
+        if (present != null && connection != null) {
+            present.connected(connection);
         }
     }
 
@@ -165,16 +104,8 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         return present == null || present.isWatching() ? null : present.fallback();
     }
 
-    public Acquiring acquiring() {
-        return acquiring;
-    }
-
-    public void acquire(Acquiring from) {
-        acquiring = from;
-    }
-
-    public Releasing releasing() {
-        return releasing;
+    public Session session() {
+        return session;
     }
 
     public Outbox outbox() {
@@ -197,13 +128,17 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     }
 
     public boolean isConnected() {
+        return isOpen() && !monitor.isSearching();
+    }
+
+    private boolean isOpen() {
         StatefulRedisConnection<String, String> present = outbox.connection();
-        return present != null && present.isOpen() && !search.isOn();
+        return present != null && present.isOpen();
     }
 
     /** Whether a connection is being opened, and no try has failed yet. */
     public boolean isConnecting() {
-        return search.isOn() && unreachable() == null;
+        return monitor.isSearching() && unreachable(Duration.ZERO) == null;
     }
 
     /** Whether a command waits for this server while its slot is being moved here. */
@@ -211,70 +146,47 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         return parked.stream().anyMatch(command -> command.asksFirst() && !command.isDone());
     }
 
-    /** Why no primary can be reached; {@code null} when none was searched for in vain. */
-    public @Nullable StoreFailure unreachable() {
-        return unreachable(Duration.ZERO);
-    }
-
-    /** The same for a caller with this timeout, for whom a shorter silence is only a pause. */
+    /** Why no primary can be reached, or {@code null}. To a caller with this timeout, a shorter silence is a pause. */
     public @Nullable StoreFailure unreachable(Duration timeout) {
-        String reason = search.failure(timeout);
+        String reason = monitor.failure(timeout);
         return reason == null ? null : StoreFailure.withoutEffect(reason, null);
     }
 
     /** Why a command is not sent, as a clause. */
     String obstacle() {
-        String reason = search.reason();
+        String reason = monitor.reason();
         return outbox.isBlocked() ? LoopWatch.BLOCKED
                 : reason != null ? reason : "the connection has a backlog of commands";
     }
 
     // ---- what is seen of the server -------------------------------------------------------------------------------
 
-    /** Sends a command. Until all are answered, something must be read in each {@link #SILENCE}. */
     public void send(StoreCommand<?> command) {
         if (dropped != null) {
             dropped.add(command);
         }
         outbox.add(command);
-        checkSoon();
+        monitor.expectReply();
     }
 
-    private void checkSoon() {
-        if (checking == 0 && CHECKING.compareAndSet(this, 0, 1)) {
-            heard = false;
-            Time.SYSTEM.schedule(this::check, SILENCE);
-        }
+    /** Without a connection, commands fail at once and begin the search themselves. */
+    private boolean awaitsReplies() {
+        Outbox present = outbox;
+        return present.inFlight() > 0 && present.connection() != null && !isOver();
     }
 
-    private void check() {
-        boolean silent = !heard;
-        checking = 0;
-        if (outbox.inFlight() > 0 && !closed) {
-            if (silent) {
-                search("Redis does not answer");
-            }
-            checkSoon();
-        }
-    }
-
-    /** The event loop of a connection is blocked. Another connection may get one that is free. */
     void blocked(Outbox stuck) {
-        if (stuck == outbox && stuck.inFlight() > 0 && !isOver()) {
-            search.begin(LoopWatch.BLOCKED, Duration.ZERO);
+        if (stuck == outbox) {
+            monitor.eventLoopBlocked();
         }
     }
 
+    /** A reply other than a refusal ends the search, unless the server has refused writes or was replaced. */
     void answered(StoreCommand<?> command) {
-        if (!heard) {
-            heard = true;
+        monitor.replyRead();
+        if (!monitor.isSearching()) {
+            return;
         }
-        if (search.isOn()) {
-            answeredInASearch(command);
-        }
-    }
-
-    private void answeredInASearch(StoreCommand<?> command) {
         synchronized (this) {
             if (refusing || !command.isIn(outbox)) {
                 return;
@@ -309,7 +221,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     @Override
     public void onRedisDisconnected(RedisChannelHandler<?, ?> connection) {
         if (connection == outbox.connection()) { // else it was replaced
-            tell(Tracking::disconnected);
+            Optional.ofNullable(tracking).ifPresent(Tracking::disconnected);
             search(NO_CONNECTION);
             nextSession().end();
         }
@@ -329,29 +241,17 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         return previous;
     }
 
-    private void tell(Consumer<Tracking> event) {
-        Tracking told = tracking;
-        if (told != null) {
-            event.accept(told);
-        }
-    }
-
     // ---- the search for another connection ------------------------------------------------------------------------
 
     private void search(String reason) {
         if (!isOver()) {
-            search.begin(reason, outbox.connection() == null ? Duration.ZERO : FIRST_PAUSE);
+            monitor.search(reason, outbox.connection() == null ? Duration.ZERO : ConnectionMonitor.FIRST_PAUSE);
         }
     }
 
-    private boolean mayStillAnswer() {
-        StatefulRedisConnection<String, String> present = outbox.connection();
-        return present != null && present.isOpen() && !refusing;
-    }
-
-    private Mono<?> tryAnother() {
+    private Mono<?> tryAnother(Mono<StatefulRedisConnection<String, String>> another) {
         if (isOver()) {
-            search.end();
+            monitor.endSearch();
             return Mono.empty();
         }
         return another.doOnNext(this::replace);
@@ -362,12 +262,12 @@ public final class PrimaryConnection extends Connections implements RedisConnect
      * shut down either fails to connect, with errors in the log, or opens a connection that it does not close.
      */
     private boolean isOver() {
-        return closed || outbox.connection() instanceof RedisChannelHandler<?, ?> handler && handler.isClosed();
+        return closed || Endpoint.isClosed(outbox.connection());
     }
 
     private synchronized void found() {
         refusing = false;
-        search.succeeded();
+        monitor.succeeded();
     }
 
     /** Uses this connection if another than the present one is needed, else closes it. */
@@ -386,7 +286,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         Session previous;
         synchronized (this) {
             old = outbox;
-            if (isOver() || !search.succeeded() && old.connection() != null && old.connection() != unwanted) {
+            if (isOver() || !monitor.succeeded() && old.connection() != null && old.connection() != unwanted) {
                 made.closeAsync();
                 return false;
             }
@@ -425,15 +325,9 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         sendParked();
     }
 
-    /** As {@link #disconnect}, when this has stood in for a server that can now be reached. */
-    public void relieved() {
-        found();
-        disconnect();
-    }
-
     /** What has failed so far says nothing about the next try, so calls wait for that instead of failing at once. */
     public void forgetFailure() {
-        search.forgetFailure();
+        monitor.forgetFailure();
     }
 
     /** Why a command fails while there is no connection. All but an {@link IOException} is final. */
@@ -444,9 +338,7 @@ public final class PrimaryConnection extends Connections implements RedisConnect
     /** There is a connection that may lead to a primary, a new one or the old one again. */
     private void serves() {
         found();
-        acquiring = Acquiring.FIRST;
-        releasing = new Releasing(this);
-        tell(to -> to.connected(Objects.requireNonNull(outbox.connection())));
+        switchTrackingOn();
         if (dropped != null) {
             dropped.connected();
         }
@@ -462,21 +354,19 @@ public final class PrimaryConnection extends Connections implements RedisConnect
         }
     }
 
-    @Override
+    /** Completes when the connection is closed. Commands in flight and later ones fail. */
     public Mono<Void> close() {
         return Mono.defer(() -> {
             StatefulRedisConnection<String, String> last;
             synchronized (this) {
                 closed = true;
-                search.end();
+                monitor.endSearch();
                 last = outbox.connection();
             }
             session.end();
             Tracking told = tracking;
-            // The shutdown of the client may have come first, and Lettuce warns of a second close.
-            boolean gone = last instanceof RedisChannelHandler<?, ?> handler && handler.isClosed();
             return Mono.when(told == null ? Mono.empty() : told.fallback().close(),
-                    last == null || gone ? Mono.empty() : Mono.fromFuture(last.closeAsync(), true));
+                    last == null ? Mono.empty() : Endpoint.close(last));
         }).doOnTerminate(() -> {
             sendParked(); // they fail
             timeouts.close();

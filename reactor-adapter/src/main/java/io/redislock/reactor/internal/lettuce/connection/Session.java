@@ -2,21 +2,50 @@ package io.redislock.reactor.internal.lettuce.connection;
 
 import io.lettuce.core.RedisCommandExecutionException;
 import io.lettuce.core.RedisConnectionException;
+import io.lettuce.core.protocol.CommandType;
+import io.redislock.internal.protocol.AcquireReply;
+import io.redislock.internal.protocol.LockScript;
+import io.redislock.internal.protocol.OwnedReply;
+import io.redislock.reactor.internal.lettuce.command.ConditionalDelete;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
+import io.redislock.reactor.internal.lettuce.connection.StoreCall.Router;
 import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.time.Fallback;
+import io.redislock.reactor.internal.time.Time;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
+import reactor.util.context.ContextView;
 
 /**
  * The life of one socket of a {@link PrimaryConnection}. Its replies all come from one server process, in the order in
  * which the commands ran. After a reconnect, the same address may lead to a server that has seen none of them.
+ *
+ * <p>So what the server can do is found out anew in each session. Locks are acquired and released by scripts until
+ * plain commands, which cost the server a fraction, are known to work.
  */
 public final class Session implements Answer.Origin {
 
+    private enum Acquiring {
+        /** By the script: a lock that was acquired without one could not be released where scripts do not run. */
+        FIRST,
+        PLAIN,
+        /** By the script, because the server has refused the plain commands: Redis before 7.0. */
+        SCRIPT
+    }
+
     private final Outbox outbox;
     private final Sinks.Empty<Void> ended = Sinks.empty();
+    /** A server learns no new command while its socket lives, so one that it does not know is not tried again. */
+    private final List<ConditionalDelete> candidates = new CopyOnWriteArrayList<>(ConditionalDelete.values());
+    private final Fallback trialPause = new Fallback(Time.SYSTEM, Duration.ofSeconds(1));
+    private volatile @Nullable ConditionalDelete delete;
+    private volatile Acquiring acquiring = Acquiring.FIRST;
 
     Session(Outbox outbox) {
         this.outbox = outbox;
@@ -43,6 +72,58 @@ public final class Session implements Answer.Origin {
     public void execute(Runnable task) {
         if (!outbox.afterwards(true, task)) {
             task.run();
+        }
+    }
+
+    /** Acquires an exclusive lock. The command goes wherever the router says, and may outlive this session. */
+    public Mono<Answer<AcquireReply>> acquire(Router router, String key, String token, String expiryMillis,
+            Duration timeout) {
+        Acquiring how = acquiring;
+        StoreRequest<Long> request = how == Acquiring.PLAIN ? StoreRequest.acquire(key, token, expiryMillis)
+                : StoreRequest.script(LockScript.ACQUIRE, key, token, expiryMillis);
+        Mono<Answer<AcquireReply>> call = new StoreCall<>(router, request, AcquireReply::parse, timeout);
+        return how != Acquiring.FIRST ? call
+                : call.doOnNext(scriptsRun -> server().session().acquiring = Acquiring.PLAIN);
+    }
+
+    /** Releases one. Now and then it takes the trials along, so that no release depends on an untried command. */
+    public Mono<Answer<OwnedReply>> release(Router router, String key, String value, Duration timeout) {
+        ConditionalDelete known = delete;
+        Mono<Answer<OwnedReply>> release = new StoreCall<>(router, known != null ? known.release(key, value)
+                : StoreRequest.script(LockScript.RELEASE, key, value), OwnedReply::parse, timeout);
+        return !areTrialsDue() ? release : Mono.deferContextual(caller -> {
+            if (areTrialsDue()) {
+                trialPause.failed(); // unless a trial shows otherwise
+                candidates.forEach(candidate -> tryOut(candidate, key, timeout, caller));
+            }
+            return release;
+        });
+    }
+
+    /** Without tracking this may be a proxy, and some of those hang up on an unknown command. */
+    private boolean areTrialsDue() {
+        return delete == null && !candidates.isEmpty() && server().isWatched() && !trialPause.isOn();
+    }
+
+    private void tryOut(ConditionalDelete candidate, String key, Duration timeout, ContextView caller) {
+        new StoreCall<>(anyKey -> server(), candidate.trial(key), deleted -> deleted, timeout).contextWrite(caller)
+                .subscribe(works -> {
+                    delete = candidate;
+                    trialPause.succeeded();
+                }, failure -> {
+                    if (failure.getCause() != null && RedisError.of(failure.getCause()) == RedisError.UNSUPPORTED) {
+                        candidates.remove(candidate);
+                    }
+                });
+    }
+
+    /** A command is replaced by another after this error. If the error would come again, scripts take over. */
+    void reworded(StoreCommand<?> refused, RedisError error) {
+        if (refused.getType() == CommandType.SET && error == RedisError.UNSUPPORTED) {
+            acquiring = Acquiring.SCRIPT;
+        } else if (refused.getType() instanceof ConditionalDelete && error.rulesOutCommand()) {
+            trialPause.failed();
+            delete = null;
         }
     }
 

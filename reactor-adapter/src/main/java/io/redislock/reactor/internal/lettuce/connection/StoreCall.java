@@ -3,7 +3,6 @@ package io.redislock.reactor.internal.lettuce.connection;
 import io.lettuce.core.RedisCommandExecutionException;
 import io.lettuce.core.RedisCommandTimeoutException;
 import io.lettuce.core.tracing.TraceContext;
-import io.redislock.internal.protocol.HolderNote;
 import io.redislock.reactor.internal.lettuce.command.ErrorHint;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
@@ -42,17 +41,37 @@ import reactor.core.publisher.Sinks;
  */
 public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
-    private final Connections connections;
+    /** Finds the server for a command. */
+    public interface Router {
+
+        /** Leads to the server that has this key, as far as is known. */
+        PrimaryConnection to(String key);
+
+        /** How to send a copy of a command after this error of a server; {@code null} when the error is the answer. */
+        default @Nullable Consumer<StoreCommand<?>> redirection(String key, PrimaryConnection from,
+                StoreCommand<?> refused, String error) {
+            return null;
+        }
+    }
+
+    private final Router router;
     private final StoreRequest<R> request;
     private final Function<? super R, ? extends T> parser;
     private final Duration timeout;
+    private boolean helper;
 
-    public StoreCall(Connections connections, StoreRequest<R> request, Function<? super R, ? extends T> parser,
+    public StoreCall(Router router, StoreRequest<R> request, Function<? super R, ? extends T> parser,
             Duration timeout) {
-        this.connections = connections;
+        this.router = router;
         this.request = request;
         this.parser = parser;
         this.timeout = timeout;
+    }
+
+    /** See {@link StoreCommand#isHelper}. To be called before subscribing. */
+    public StoreCall<R, T> asHelper() {
+        helper = true;
+        return this;
     }
 
     @Override
@@ -139,8 +158,8 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
         }
 
         @Override
-        public boolean isUpkeep() {
-            return call.request.key().contains(":redislock-queue-") || call.request.key().contains(HolderNote.MARK);
+        public boolean isHelper() {
+            return call.helper;
         }
 
         @Override
@@ -195,15 +214,17 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                 return sendsAgain(copy(replied), resent, again -> serverOf(replied).refused(replied, again, error));
             }
             StoreCommand<R> reworded = call.request.reworded(replied, error, this);
+            PrimaryConnection from = PrimaryConnection.of(replied);
             if (reworded != null) {
-                return sendsAgain(reworded.like(replied), resent, PrimaryConnection.of(replied)::send);
+                from.session().reworded(replied, kind);
+                return sendsAgain(reworded.like(replied), resent, from::send);
             }
             lastError = Objects.requireNonNullElse(replied.askingRefusal(), error);
             if (kind == RedisError.BUSY) {
                 return sendsAgain(copy(replied), resent, again -> Time.SYSTEM.schedule(
                         () -> serverOf(replied).send(again), BUSY_PAUSE));
             }
-            Consumer<StoreCommand<?>> redirection = call.connections.redirection(call.request.key(), replied, error);
+            Consumer<StoreCommand<?>> redirection = call.router.redirection(call.request.key(), from, replied, error);
             return redirection != null && sendsAgain(call.request.command(this), resent, redirection::accept);
         }
 
@@ -218,7 +239,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
         /** The server that has the key, as far as is known. */
         private PrimaryConnection server() {
-            return call.connections.to(call.request.key());
+            return call.router.to(call.request.key());
         }
 
         /** Returns false when the call has timed out or was cancelled meanwhile: it is over, and nothing is sent. */
@@ -246,10 +267,11 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                 return;
             }
             // After the client's own timeout the reply may still come.
-            Aftermath<T> after = failure instanceof RedisCommandTimeoutException ? aftermath() : new Aftermath<>();
+            boolean timeout = failure instanceof RedisCommandTimeoutException;
+            Aftermath<T> after = timeout ? aftermath() : new Aftermath<>();
             if (!PHASE.compareAndSet(this, SENT, OVER)) {
                 aftermath().over.tryEmitEmpty();
-                if (!(failure instanceof RedisCommandTimeoutException)) {
+                if (!timeout) {
                     aftermath().late.tryEmitEmpty();
                 }
                 return;
@@ -258,7 +280,6 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             boolean mayHaveRun = earlierMayHaveRun || failed.timesWritten() > 0;
             String message = (mayHaveRun ? "No reply, and the command may have run: " : "The command was not sent: ")
                     + failure.getMessage();
-            boolean timeout = failure instanceof RedisCommandTimeoutException;
             // Ended by the client's own timeout before it was written: it may be written all the same, see
             // StoreCommand.
             Mono<Void> over = mayHaveRun ? Mono.empty() : after.over.asMono();
@@ -274,18 +295,17 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             if (!PHASE.compareAndSet(this, SENT, TIMED_OUT)) {
                 return;
             }
-            StoreCommand<R> current = command;
-            boolean withdrawn = current == null || current.withdraw();
+            StoreCommand<R> current = Objects.requireNonNull(command, "set before the timer");
+            boolean withdrawn = current.withdraw();
             boolean mayHaveRun = earlierMayHaveRun || !withdrawn;
-            if (earlierMayHaveRun && (current == null || current.timesWritten() == 0)) {
+            if (earlierMayHaveRun && current.timesWritten() == 0) {
                 end.over.tryEmitEmpty();
             }
             if (mayHaveRun) {
                 tellTimedOut(true, end);
             } else {
                 // Lettuce may be about to write it all the same, see StoreCommand. So check again before reporting.
-                Time.SYSTEM.schedule(() -> tellTimedOut(current != null && current.timesWritten() > 0, end),
-                        WITHDRAWAL_GRACE);
+                Time.SYSTEM.schedule(() -> tellTimedOut(current.timesWritten() > 0, end), WITHDRAWAL_GRACE);
             }
         }
 

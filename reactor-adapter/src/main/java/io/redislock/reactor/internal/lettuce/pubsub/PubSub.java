@@ -6,7 +6,7 @@ import io.lettuce.core.api.reactive.RedisReactiveCommands;
 import io.lettuce.core.pubsub.StatefulRedisPubSubConnection;
 import io.redislock.reactor.internal.lettuce.command.PublishingScript;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
-import io.redislock.reactor.internal.lettuce.command.ScriptOutput;
+import io.redislock.reactor.internal.lettuce.command.ReplyType;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.Subscriptions;
@@ -168,7 +168,7 @@ public final class PubSub {
 
     /** The script as a {@link PublishingScript}; {@code null} while nothing is published. */
     public <R> @Nullable StoreRequest<R> publishing(String script, String key, String[] values,
-            ScriptOutput<R> output) {
+            ReplyType<R> output) {
         Dialect present = dialect;
         return !publishing ? null
                 : present.publishing(script).request(key, values, output, present.channelOf(key), sender);

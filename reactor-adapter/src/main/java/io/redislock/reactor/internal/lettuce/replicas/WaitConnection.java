@@ -6,9 +6,6 @@ import io.lettuce.core.RedisConnectionStateListener;
 import io.lettuce.core.RedisException;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.codec.StringCodec;
-import io.lettuce.core.output.CommandOutput;
-import io.lettuce.core.output.IntegerOutput;
-import io.lettuce.core.output.StatusOutput;
 import io.lettuce.core.protocol.AsyncCommand;
 import io.lettuce.core.protocol.Command;
 import io.lettuce.core.protocol.CommandArgs;
@@ -17,6 +14,8 @@ import io.lettuce.core.protocol.RedisCommand;
 import io.netty.channel.Channel;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
+import io.redislock.reactor.internal.lettuce.command.ReplyType;
+import io.redislock.reactor.internal.lettuce.connection.Endpoint;
 import io.redislock.reactor.internal.lettuce.connection.HiddenField;
 import io.redislock.reactor.internal.lettuce.loop.LoopWatch;
 import io.redislock.reactor.internal.store.StoreFailure;
@@ -83,9 +82,9 @@ final class WaitConnection implements RedisConnectionStateListener {
         return Mono.defer(() -> {
             List<RedisCommand<String, String, ?>> batch = new ArrayList<>();
             if (marker.asking()) {
-                batch.add(new Command<>(CommandType.ASKING, new StatusOutput<>(StringCodec.UTF8)));
+                batch.add(new Command<>(CommandType.ASKING, ReplyType.STATUS.create()));
             }
-            Mono<Long> deleted = add(batch, CommandType.DEL, integer(), args().addKey(marker.key()))
+            Mono<Long> deleted = add(batch, CommandType.DEL, ReplyType.INTEGER, args().addKey(marker.key()))
                     .filter(keys -> keys == 1)
                     .switchIfEmpty(Mono.error(() -> new RedisException("a second connection reached another server")));
             return send(batch, deleted.then(addWait(batch, time)), time);
@@ -102,7 +101,8 @@ final class WaitConnection implements RedisConnectionStateListener {
 
     private Mono<Count> addWait(List<RedisCommand<String, String, ?>> batch, Duration time) {
         int asked = required;
-        Mono<Long> acknowledged = add(batch, CommandType.WAIT, integer(), args().add(asked).add(time.toMillis()))
+        Mono<Long> acknowledged = add(batch, CommandType.WAIT, ReplyType.INTEGER,
+                args().add(asked).add(time.toMillis()))
                 .onErrorMap(RedisCommandExecutionException.class, error -> refused("WAIT", error));
         if (!replicas.connected()) {
             return acknowledged.map(count -> new Count(count, asked, false));
@@ -116,7 +116,7 @@ final class WaitConnection implements RedisConnectionStateListener {
 
     private Mono<String> addInfo(List<RedisCommand<String, String, ?>> batch) {
         List<String> sections = census.sections(Time.SYSTEM.nanoTime());
-        return add(batch, CommandType.INFO, new StatusOutput<>(StringCodec.UTF8), args().addValues(sections))
+        return add(batch, CommandType.INFO, ReplyType.STATUS, args().addValues(sections))
                 .onErrorMap(RedisCommandExecutionException.class, error -> refused("INFO", error));
     }
 
@@ -130,9 +130,9 @@ final class WaitConnection implements RedisConnectionStateListener {
                 + error.getMessage() + (kind == RedisError.DENIED ? hint : ""), error);
     }
 
-    private <T> Mono<T> add(List<RedisCommand<String, String, ?>> batch, CommandType type,
-            CommandOutput<String, String, T> output, CommandArgs<String, String> args) {
-        var command = new AsyncCommand<>(new Command<>(type, output, args));
+    private <T> Mono<T> add(List<RedisCommand<String, String, ?>> batch, CommandType type, ReplyType<T> output,
+            CommandArgs<String, String> args) {
+        var command = new AsyncCommand<>(new Command<>(type, output.create(), args));
         Sinks.One<T> reply = Sinks.one();
         command.whenComplete((value, failure) -> {
             if (failure instanceof RedisCommandExecutionException) {
@@ -162,10 +162,6 @@ final class WaitConnection implements RedisConnectionStateListener {
                 .doOnError(failure -> !(failure instanceof StoreFailure), failure -> close());
     }
 
-    private static IntegerOutput<String, String> integer() {
-        return new IntegerOutput<>(StringCodec.UTF8);
-    }
-
     private static CommandArgs<String, String> args() {
         return new CommandArgs<>(StringCodec.UTF8);
     }
@@ -181,9 +177,6 @@ final class WaitConnection implements RedisConnectionStateListener {
 
     /** Begins to close, and returns what completes when that is done. */
     Mono<Void> close() {
-        // The shutdown of the client may have come first, and Lettuce warns of a second close.
-        boolean first = open.getAndSet(false)
-                && !(connection instanceof RedisChannelHandler<?, ?> handler && handler.isClosed());
-        return first ? Mono.fromFuture(connection.closeAsync(), true) : Mono.empty();
+        return open.getAndSet(false) ? Endpoint.close(connection) : Mono.empty();
     }
 }

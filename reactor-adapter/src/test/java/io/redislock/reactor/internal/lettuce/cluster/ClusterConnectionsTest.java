@@ -5,6 +5,7 @@ import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
+import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
 import io.redislock.reactor.internal.lettuce.connection.PrimaryConnectionTest;
 import io.redislock.reactor.internal.lettuce.connection.StoreCall;
 import io.redislock.reactor.internal.store.KeyWatcher;
@@ -59,9 +60,10 @@ class ClusterConnectionsTest {
     void moveThatIsReadAfterClosingLeadsToNoFurtherConnection() {
         connect();
         StoreCommand<String> moved = answered();
+        PrimaryConnection from = connections.to("key");
         connections.close().block(Await.PATIENCE);
 
-        connections.redirection("key", moved,
+        connections.redirection("key", from, moved,
                 "MOVED " + ClusterConnections.slotOf("key") + " localhost:" + CLUSTER.nodes().get(0).port());
 
         assertThatThrownBy(this::get).hasMessageContaining("closed");
@@ -89,9 +91,10 @@ class ClusterConnectionsTest {
         });
         Await.until("tracking is on", () -> passes.poll() != null);
         StoreCommand<String> moved = answered();
+        PrimaryConnection from = connections.to("key");
         List<String> keys = IntStream.range(0, 4096).mapToObj(i -> "key:" + i).toList();
 
-        keys.forEach(key -> connections.redirection(key, moved,
+        keys.forEach(key -> connections.redirection(key, from, moved,
                 "MOVED " + ClusterConnections.slotOf(key) + " localhost:" + CLUSTER.nodes().get(0).port()));
 
         Await.until("all are checked", () -> keys.stream().allMatch(key -> passes.stream().anyMatch(p -> p.test(key))));

@@ -222,7 +222,7 @@ class OutboxTest {
     }
 
     private static LettuceLockStore connect(RedisClient client) {
-        return new LettuceLockStore(Connections.toPrimary(client.connect(StringCodec.UTF8), Mono.never()));
+        return new LettuceLockStore(TestConnections.toPrimary(client.connect(StringCodec.UTF8), Mono.never()));
     }
 
     private Mono<Boolean> acquire() {

@@ -21,10 +21,10 @@ public class PrimaryConnectionTest {
 
     private final RedisClient client = RedisClient.create(RedisServer.shared().uri());
     private final AtomicInteger replacements = new AtomicInteger();
-    private final PrimaryConnection primary = new PrimaryConnection(connect(), Mono.fromCallable(() -> {
+    private final PrimaryConnection primary = TestConnections.toPrimary(connect(), Mono.fromCallable(() -> {
         replacements.incrementAndGet();
         return connect();
-    }).subscribeOn(Schedulers.boundedElastic()));
+    }).subscribeOn(Schedulers.boundedElastic())).server();
 
     @AfterEach
     void close() {

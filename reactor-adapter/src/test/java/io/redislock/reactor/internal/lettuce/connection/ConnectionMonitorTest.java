@@ -13,7 +13,7 @@ import reactor.test.scheduler.VirtualTimeScheduler;
 import static org.assertj.core.api.Assertions.assertThat;
 
 /** No try ends here, as at a silent server, or in a process too slow for its handshakes. */
-class ConnectionSearchTest {
+class ConnectionMonitorTest {
 
     private static final Duration FIRST_PAUSE = Duration.ofMillis(250);
 
@@ -59,7 +59,7 @@ class ConnectionSearchTest {
                 return Time.super.schedule(task, phase < millis ? in : in.plusMillis(100 - phase));
             }
         };
-        new ConnectionSearch(Mono.never().doOnSubscribe(each -> tries.incrementAndGet()), () -> false, time)
-                .begin("there is no connection", FIRST_PAUSE);
+        new ConnectionMonitor(Mono.never().doOnSubscribe(each -> tries.incrementAndGet()), () -> true, () -> false,
+                time).search("there is no connection", FIRST_PAUSE);
     }
 }

@@ -1,30 +1,33 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
-import io.lettuce.core.RedisBusyException;
-import io.lettuce.core.RedisCommandTimeoutException;
-import io.netty.channel.ConnectTimeoutException;
+import io.redislock.reactor.internal.lettuce.loop.LoopWatch;
 import io.redislock.reactor.internal.store.Outages;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 
 /**
- * Tries to connect, at random intervals, until it is ended.
+ * Notices that a connection is stuck, and then searches for another: tries to connect at random intervals until the
+ * search is ended. A connection is stuck when replies are awaited while its server is silent or its event loop blocked.
  *
  * <p>Tries overlap, with each other and with Lettuce's own reconnect, so that a silent server holds up nothing. But in
  * a process that is short of processor time, each further handshake slows those under way. So the intervals are counted
  * in ticks of the timer, which stretch while the process is not running.
  */
-final class ConnectionSearch {
+final class ConnectionMonitor {
 
+    /** Lettuce reconnects at once where that is possible, and a slow server may still answer. */
+    static final Duration FIRST_PAUSE = Duration.ofMillis(250);
+
+    /** Long enough for a slow command of another client; a search that was not necessary ends with the next answer. */
+    private static final Duration SILENCE = Duration.ofMillis(500);
     private static final Duration SHORTEST_PAUSE = Duration.ofMillis(250);
     /** Random, so that the processes that a failover has cut off do not come back together. */
     private static final Duration LONGEST_PAUSE = Duration.ofSeconds(1);
@@ -33,12 +36,16 @@ final class ConnectionSearch {
     /** Well below the 100 ms in which Linux hands out a container's CPU quota. */
     private static final Duration TICK = Duration.ofMillis(20);
 
-    private static final Log LOG = Log.of(ConnectionSearch.class).detached();
+    private static final Log LOG = Log.of(ConnectionMonitor.class).detached();
 
     private final Mono<?> attempt;
+    private final BooleanSupplier awaited;
     private final BooleanSupplier connected;
     private final Outages outages = new Outages(Time.SYSTEM, LOG, "{}", "Redis can be reached again", key -> this);
     private final Time time;
+    private final AtomicBoolean checking = new AtomicBoolean();
+    /** Whether something was read since the last check. */
+    private volatile boolean heard;
     private volatile @Nullable Disposable running;
     private volatile @Nullable String reason;
     private volatile @Nullable String failure;
@@ -47,17 +54,51 @@ final class ConnectionSearch {
     private volatile long beganNanos;
 
     /**
-     * @param attempt connects once; ends this when that has succeeded
+     * @param attempt connects once; ends the search when that has succeeded
+     * @param awaited whether the present connection owes replies
      * @param connected whether the present connection may still answer
      */
-    ConnectionSearch(Mono<?> attempt, BooleanSupplier connected, Time time) {
-        this.time = time;
-        this.connected = connected;
+    ConnectionMonitor(Mono<?> attempt, BooleanSupplier awaited, BooleanSupplier connected, Time time) {
         this.attempt = attempt;
+        this.awaited = awaited;
+        this.connected = connected;
+        this.time = time;
     }
 
-    /** @param firstPause before the first try */
-    synchronized void begin(String why, Duration firstPause) {
+    /** A command was sent. Until all are answered, something must be read in each {@link #SILENCE}. */
+    void expectReply() {
+        if (!checking.get() && checking.compareAndSet(false, true)) {
+            heard = false;
+            time.schedule(this::check, SILENCE);
+        }
+    }
+
+    void replyRead() {
+        if (!heard) { // a volatile write for each reply would cost more
+            heard = true;
+        }
+    }
+
+    private void check() {
+        boolean silent = !heard;
+        checking.set(false); // first, so that a command that is sent from now on schedules its own check
+        if (awaited.getAsBoolean()) {
+            if (silent) {
+                search("Redis does not answer", FIRST_PAUSE);
+            }
+            expectReply();
+        }
+    }
+
+    /** Another connection may get an event loop that is free. */
+    void eventLoopBlocked() {
+        if (awaited.getAsBoolean()) {
+            search(LoopWatch.BLOCKED, Duration.ZERO);
+        }
+    }
+
+    /** Begins a search, unless there is one. */
+    synchronized void search(String why, Duration firstPause) {
         if (running != null) {
             return;
         }
@@ -84,32 +125,20 @@ final class ConnectionSearch {
         if (running == null) {
             return;
         }
-        Throwable root = cause;
-        while (root.getCause() != null) {
-            root = root.getCause();
-        }
-        String message = Unavailable.UNREACHABLE + ": " + cause.getMessage()
-                + (root == cause ? "" : ": " + root.getMessage());
+        String message = Unavailable.UNREACHABLE + ": " + ConnectFailure.describe(cause, ConnectFailure.rootOf(cause));
         outages.failed(message);
-        mayBePaused = connected.getAsBoolean() || isSilence(cause);
+        mayBePaused = connected.getAsBoolean() || ConnectFailure.isSilence(cause);
         failure = message;
-    }
-
-    private static boolean isSilence(@Nullable Throwable failure) {
-        return failure != null && (failure instanceof TimeoutException || failure instanceof ConnectTimeoutException
-                || failure instanceof RedisCommandTimeoutException || failure instanceof RedisBusyException
-                || isSilence(failure.getCause())
-                || Stream.of(failure.getSuppressed()).anyMatch(ConnectionSearch::isSilence));
     }
 
     /** Redis can be reached. Returns false when there was no search. */
     synchronized boolean succeeded() {
         outages.connected();
-        return end();
+        return endSearch();
     }
 
     /** Returns false when there was no search. */
-    synchronized boolean end() {
+    synchronized boolean endSearch() {
         Disposable ended = running;
         running = null;
         reason = null;
@@ -125,11 +154,11 @@ final class ConnectionSearch {
         failure = null;
     }
 
-    boolean isOn() {
+    boolean isSearching() {
         return running != null;
     }
 
-    /** Why it began, and what the last try has said; {@code null} when there is none. */
+    /** Why the search began, and what the last try has said; {@code null} when there is none. */
     synchronized @Nullable String reason() {
         return failure == null ? reason : reason + ". " + failure;
     }

@@ -11,47 +11,47 @@ import java.util.List;
  * The arguments of a command. {@link CommandArgs} wraps each one, and encodes keys and values through a temporary
  * buffer, so it is built only for those who look at a command: tracing, listeners and logs.
  */
-final class Words {
+final class RespArguments {
 
     private static final int CRLF = '\r' << 8 | '\n';
 
-    private final String[] words;
+    private final String[] arguments;
     private final int firstKey;
     private final int keys;
 
-    private Words(String[] words, int firstKey, int keys) {
-        this.words = words;
+    private RespArguments(String[] arguments, int firstKey, int keys) {
+        this.arguments = arguments;
         this.firstKey = firstKey;
         this.keys = keys;
     }
 
     /** The first, if there is one, is the key. */
-    static Words of(String... words) {
-        return new Words(words, 0, 1);
+    static RespArguments of(String... arguments) {
+        return new RespArguments(arguments, 0, 1);
     }
 
-    static Words ofScript(String script, String key, List<String> companions, String[] values) {
+    static RespArguments ofScript(String script, String key, List<String> companions, String[] values) {
         int keys = 1 + companions.size();
-        String[] words = new String[2 + keys + values.length];
-        words[0] = script;
-        words[1] = keys == 1 ? "1" : Integer.toString(keys);
-        words[2] = key;
+        String[] arguments = new String[2 + keys + values.length];
+        arguments[0] = script;
+        arguments[1] = keys == 1 ? "1" : Integer.toString(keys);
+        arguments[2] = key;
         for (int i = 0; i < companions.size(); i++) {
-            words[3 + i] = companions.get(i);
+            arguments[3 + i] = companions.get(i);
         }
-        System.arraycopy(values, 0, words, 2 + keys, values.length);
-        return new Words(words, 2, keys);
+        System.arraycopy(values, 0, arguments, 2 + keys, values.length);
+        return new RespArguments(arguments, 2, keys);
     }
 
     CommandArgs<String, String> toArgs() {
         CommandArgs<String, String> args = new CommandArgs<>(StringCodec.UTF8);
-        for (int i = 0; i < words.length; i++) {
+        for (int i = 0; i < arguments.length; i++) {
             if (i < firstKey) {
-                args.add(words[i]);
+                args.add(arguments[i]);
             } else if (i < firstKey + keys) {
-                args.addKey(words[i]);
+                args.addKey(arguments[i]);
             } else {
-                args.addValue(words[i]);
+                args.addValue(arguments[i]);
             }
         }
         return args;
@@ -60,13 +60,13 @@ final class Words {
     /** Writes the whole command in RESP. */
     void encode(ProtocolKeyword type, ByteBuf out) {
         byte[] name = type.getBytes();
-        header('*', 1 + words.length, out);
+        header('*', 1 + arguments.length, out);
         header('$', name.length, out);
         out.writeBytes(name).writeShort(CRLF);
-        for (String word : words) {
-            int bytes = ByteBufUtil.utf8Bytes(word);
+        for (String argument : arguments) {
+            int bytes = ByteBufUtil.utf8Bytes(argument);
             header('$', bytes, out);
-            ByteBufUtil.reserveAndWriteUtf8(out, word, bytes);
+            ByteBufUtil.reserveAndWriteUtf8(out, argument, bytes);
             out.writeShort(CRLF);
         }
     }

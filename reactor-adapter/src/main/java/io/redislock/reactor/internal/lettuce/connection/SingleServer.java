@@ -1,0 +1,37 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.redislock.reactor.internal.lettuce.pubsub.PubSub;
+import io.redislock.reactor.internal.store.KeyWatcher;
+import reactor.core.publisher.Mono;
+
+/**
+ * One primary has all keys.
+ *
+ * @param beside opens a further connection to it
+ * @param subscriber opens a Pub/Sub connection to it
+ * @param unusedKey that is never set, and that the ACL allows
+ */
+public record SingleServer(PrimaryConnection server, Mono<StatefulRedisConnection<String, String>> beside,
+        Mono<StatefulRedisConnection<String, String>> subscriber, String unusedKey) implements Connections {
+
+    @Override
+    public PrimaryConnection to(String key) {
+        return server;
+    }
+
+    @Override
+    public Mono<StatefulRedisConnection<String, String>> openBeside(PrimaryConnection same) {
+        return beside;
+    }
+
+    @Override
+    public void watch(KeyWatcher watcher) {
+        server.track(watcher, key -> true, new PubSub(subscriber, false, unusedKey, watcher, key -> true));
+    }
+
+    @Override
+    public Mono<Void> close() {
+        return server.close();
+    }
+}
