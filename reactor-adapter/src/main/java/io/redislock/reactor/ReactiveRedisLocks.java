@@ -573,8 +573,9 @@ public interface ReactiveRedisLocks {
      * <p>Cancelling affects no other caller. A computation that has begun finishes, and a flight that has not begun
      * one ends when its last caller leaves.
      *
-     * <p>Decorators should delegate: the default method shares nothing, and calls {@code withLock} with
-     * {@link LockOptions#finishOnCancel()} for each caller that misses.
+     * <p>Decorators should delegate: the default method shares nothing, and uses {@code withLock} with
+     * {@link LockOptions#finishOnCancel()} for each caller that misses. One that adds a tenant to its keys must add it
+     * here too, or tenants get each other's values.
      *
      * @param <T> the type of the value
      * @param key the key of the lock, which must identify the value, tenant included

@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException
 import io.micrometer.observation.ObservationRegistry;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
+import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.micrometer.ObservedLocks;
@@ -17,6 +18,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -74,6 +76,45 @@ class DecoratedFlightTest {
         assertThat(failureOf(tenant.singleFlight(KEY, entry.lookup, lock -> entry.call(tenant)).toFuture()))
                 .isInstanceOf(IllegalStateException.class);
         assertThatIllegalArgumentException().isThrownBy(() -> entry.get(tenant, locks.defaults().readLock()));
+    }
+
+    @Test
+    void defaultMethodAsksTheDecoratorOnTheCallingThreadAsWithLockDoes() {
+        ThreadLocal<String> tenant = new ThreadLocal<>();
+        ReactiveRedisLocks ofThread = new Prefixing(locks) {
+            @Override
+            public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
+                return locks.acquireOrFail(tenant.get() + ":" + key, options);
+            }
+        };
+        tenant.set("anna");
+        ofThread.singleFlight(KEY, Mono.delay(ofSeconds(1)).then(entry.lookup), entry::build).subscribe();
+        tenant.set("ben");
+
+        virtual.pass(ofSeconds(1));
+
+        assertThat(locks.inUse().held()).extracting(LocksInUse.Held::key).containsExactly("anna:" + KEY);
+    }
+
+    @Test
+    void fatalErrorOfADecoratorEndsTheFlight() {
+        Error fatal = new NoClassDefFoundError();
+        AtomicBoolean broken = new AtomicBoolean(true);
+        ReactiveRedisLocks outer = new ObservedLocks(new Delegating(locks) {
+            @Override
+            public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
+                return super.acquireOrFail(key, options).doFirst(() -> {
+                    if (broken.getAndSet(false)) {
+                        throw fatal;
+                    }
+                });
+            }
+        }, ObservationRegistry.NOOP);
+        entry.result.tryEmitValue("built");
+
+        assertThat(failureOf(entry.get(outer))).isSameAs(fatal);
+
+        assertThat(entry.get(outer)).isCompletedWithValue("built");
     }
 
     @ParameterizedTest
@@ -136,7 +177,7 @@ class DecoratedFlightTest {
         }
     }
 
-    private static final class Delegating extends Prefixing {
+    private static class Delegating extends Prefixing {
 
         Delegating(ReactiveRedisLocks locks) {
             super(locks);

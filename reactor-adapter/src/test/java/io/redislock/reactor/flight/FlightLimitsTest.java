@@ -5,10 +5,12 @@ import static io.redislock.reactor.flight.Outcomes.failureOf;
 import static java.time.Duration.ofSeconds;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.redislock.LockListener;
 import io.redislock.LockLostException;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.support.VirtualLocks;
+import io.redislock.test.internal.InMemoryLockStore.Fault;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -16,6 +18,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
 
 class FlightLimitsTest {
 
@@ -46,6 +49,51 @@ class FlightLimitsTest {
         Entry next = new Entry();
         assertThat(List.of(next.get(limited), next.get(limited), next.get(limited)))
                 .noneMatch(CompletableFuture::isDone);
+    }
+
+    @Test
+    void refusalOfTheFirstCallerDoesNotFailRunningWorkThatHasJoined() {
+        Sinks.Empty<Void> refused = Sinks.empty();
+        ReactiveRedisLocks limited = virtual.configured(builder -> builder.maxPending(1).listener(new LockListener() {
+            @Override
+            public void refused(String name, String key) {
+                refused.tryEmitEmpty();
+            }
+        }));
+        entry.result.tryEmitValue("built");
+        CompletableFuture<String> work =
+                limited.withLock("outer", lock -> refused.asMono().then(entry.call(limited))).toFuture();
+        limited.acquire("outer").subscribe();
+
+        assertThat(failureOf(entry.get(limited))).hasMessageContaining("maxPending");
+
+        assertThat(work).isCompletedWithValue("built");
+    }
+
+    @Test
+    void silenceOfRedisFailsAllCallersAsUnavailable() {
+        CompletableFuture<String> work =
+                locks.withLock("outer", lock -> Mono.delay(ofSeconds(1)).then(entry.call(locks))).toFuture();
+        virtual.store.latency(ofSeconds(60));
+        List<CompletableFuture<String>> calls = List.of(entry.get(locks), entry.get(locks), work);
+
+        virtual.pass(ofSeconds(9));
+
+        assertThat(calls).allSatisfy(call -> assertThat(failureOf(call)).isInstanceOf(LockUnavailableException.class));
+    }
+
+    @Test
+    void failedCommandDuringADrainDoesNotMakeTheFirstCallersWaitEndless() {
+        ReactiveRedisLocks draining = draining();
+        virtual.store.put(KEY, "another", null);
+        CompletableFuture<String> work =
+                draining.withLock("outer", lock -> Mono.delay(ofSeconds(2)).then(entry.call(draining))).toFuture();
+        draining.close().subscribe();
+        virtual.store.faults(Fault.REFUSED);
+
+        virtual.pass(ofSeconds(60));
+
+        assertThat(failureOf(work)).isInstanceOf(LockUnavailableException.class);
     }
 
     @Test

@@ -160,6 +160,21 @@ class SingleFlightTest {
     }
 
     @Test
+    void nobodyJoinsAFlightThatHasLostItsLock() {
+        CompletableFuture<String> first = entry.get(locks, locks.defaults().expiry(ofSeconds(1)));
+        virtual.store.latency(Duration.ofMillis(100));
+        locks.revoke(KEY).subscribe();
+        assertThat(first).isNotDone();
+
+        CompletableFuture<String> late = entry.get(locks);
+        entry.result.tryEmitValue("built");
+        virtual.pass(ofSeconds(5));
+
+        assertThat(failureOf(first)).isInstanceOf(LockLostException.class);
+        assertThat(late).isCompletedWithValue("built");
+    }
+
+    @Test
     void callerThatExpectsAnotherTypeFailsAlone() {
         CompletableFuture<String> first = entry.get(locks);
         CompletableFuture<Integer> wrong = locks.<Integer>singleFlight(KEY, Mono.empty(), lock -> Mono.just(1))

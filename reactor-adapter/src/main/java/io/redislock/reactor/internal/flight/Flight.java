@@ -13,11 +13,13 @@ import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
 
 /**
  * One {@code withLock} for all callers in this instance that have missed a key. It is nobody's subscription, so nothing
@@ -41,7 +43,7 @@ final class Flight<T> {
     private final Passenger<T> first;
     private final SingleFlight<T> call;
     private final Set<Passenger<T>> callers = new LinkedHashSet<>();
-    private final Disposable.Swap subscription = Disposables.swap();
+    private final Disposable.Composite subscriptions = Disposables.composite();
     private boolean closed;
     private boolean computing;
     private long acquiredNanos;
@@ -57,20 +59,14 @@ final class Flight<T> {
 
     void start() {
         first.onCancel(() -> cancelled(first));
-        Mono<T> flight = locked(call.options(), first.isNested())
-                .onErrorResume(this::isBusy, busy -> goOnWithout(first::equals, call.lastLook(busy)))
-                .onErrorResume(this::isDrained,
-                        refusal -> goOnWithout(caller -> !caller.isNested(), Mono.error(refusal)));
-        // The context still names a blocking function, but only so that the flight does not queue behind its thread.
-        BlockedThread function = BlockedThread.bind(null);
-        try {
-            if (!isClosed()) {
-                subscription.replace(flight.singleOptional()
-                        .subscribe(value -> end(Mono.justOrEmpty(value)), this::failed, null, first.context()));
+        boolean nested = first.isNested();
+        acquire(call.options(), CallContext.detached(first.context(), nested), failure -> {
+            if (failure instanceof LockNotAcquiredException && lock == null) {
+                goOnWithout(first::equals, call.lastLook(failure));
+            } else {
+                refusedOrFailed(failure, nested);
             }
-        } finally {
-            BlockedThread.bind(function);
-        }
+        });
     }
 
     /**
@@ -89,33 +85,45 @@ final class Flight<T> {
         return true;
     }
 
-    private Mono<T> locked(LockOptions options, boolean nested) {
-        return call.locked(options, this::work).contextWrite(context -> CallContext.detached(context, nested));
+    private void acquire(LockOptions options, Context context, Consumer<Throwable> onError) {
+        // The context still names a blocking function, but only so that the flight does not queue behind its thread.
+        BlockedThread function = BlockedThread.bind(null);
+        try {
+            if (!isClosed()) {
+                subscriptions.add(call.locked(options, this::work).singleOptional()
+                        .subscribe(value -> end(Mono.justOrEmpty(value)), onError, null, context));
+            }
+        } catch (Throwable fatal) { // Reactor throws these, and later callers would join a flight that never ends
+            failed(fatal);
+        } finally {
+            BlockedThread.bind(function);
+        }
     }
 
+    /** The loss of the lock arrives as a cancel. */
     private Mono<T> work(RedisLock acquired) {
         acquiredNanos = flights.time.nanoTime();
         lock = acquired;
-        return call.work(acquired, this::beginComputing).doOnTerminate(this::close);
+        return call.work(acquired, this::beginComputing).doOnTerminate(this::close).doOnCancel(this::close);
     }
 
-    private boolean isBusy(Throwable failure) {
-        return failure instanceof LockNotAcquiredException && lock == null;
+    /** A drain or the pending limit may refuse new work, and still admit the running work that has joined it. */
+    private void refusedOrFailed(Throwable failure, boolean nested) {
+        if (failure instanceof LockUnavailableException && lock == null && !nested) {
+            goOnWithout(caller -> !caller.isNested(), Mono.error(failure));
+        } else {
+            failed(failure);
+        }
     }
 
-    private boolean isDrained(Throwable failure) {
-        return failure instanceof LockUnavailableException && lock == null
-                && flights.closing.refusesLock(false) && !flights.closing.isClosed();
-    }
-
-    /** The acquisition has ended for some callers only. The timers of the rest bound the next one. */
-    private Mono<T> goOnWithout(Predicate<Passenger<T>> concerned, Mono<T> outcome) {
+    /** The acquisition has ended for some callers only, the first included. The timers of the rest bound the next. */
+    private void goOnWithout(Predicate<Passenger<T>> concerned, Mono<T> outcome) {
         callers().stream().filter(concerned).forEach(caller -> dismiss(caller, outcome));
-        List<Passenger<T>> rest = callers();
-        return isClosed() ? Mono.empty()
-                : locked(WaitBudget.endless(call.options()), rest.stream().anyMatch(Passenger::isNested))
-                        // Its callers are admitted, and may have filled the limit.
-                        .contextWrite(CallContext::withPriority);
+        boolean nested = callers().stream().anyMatch(Passenger::isNested);
+        // With priority, because its callers are admitted and may have filled the limit.
+        acquire(WaitBudget.endless(call.options()),
+                CallContext.withPriority(CallContext.detached(first.context(), nested)),
+                failure -> refusedOrFailed(failure, nested));
     }
 
     private LockNotAcquiredException busy(Duration waited) {
@@ -148,7 +156,7 @@ final class Flight<T> {
             close();
         }
         // Not on the timer, because it runs the cancel handlers of the lookup and of decorators.
-        flights.signals.signalPromptly(subscription::dispose);
+        flights.signals.signalPromptly(subscriptions::dispose);
         return true;
     }
 

@@ -63,14 +63,8 @@ final class Passenger<T> {
     /** @param waitOver called on the timer's thread, with the time waited */
     void await(Disposable pending, Consumer<Duration> waitOver) {
         Duration wait = WaitBudget.whole(call.options());
-        keep(pending);
-        keep(flights.time.schedule(() -> waitOver.accept(wait), wait));
-    }
-
-    private void keep(Disposable resource) {
-        if (!held.add(resource)) { // it has ended meanwhile
-            resource.dispose();
-        }
+        held.add(pending); // disposed at once if the caller has ended meanwhile
+        held.add(flights.time.schedule(() -> waitOver.accept(wait), wait));
     }
 
     void cancelled() {

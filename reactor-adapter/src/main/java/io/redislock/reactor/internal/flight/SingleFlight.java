@@ -7,7 +7,6 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import java.util.Objects;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -36,6 +35,7 @@ public final class SingleFlight<T> extends Mono<T> {
     private final LockOptions options;
     private final Mono<T> lookup;
     private final Function<? super RedisLock, ? extends Mono<? extends T>> compute;
+    private final Mono<T> alone;
     private final UnaryOperator<Context> detach;
     private final Supplier<@Nullable Shared> shared;
 
@@ -46,6 +46,18 @@ public final class SingleFlight<T> extends Mono<T> {
         this.options = options;
         this.lookup = lookup;
         this.compute = compute;
+        // Made now, as any withLock is: a decorator may take the tenant of its key from the calling thread.
+        this.alone = target.locks.withLock(target.key, options.finishOnCancel(), lock -> work(lock, () -> true));
+        this.detach = detach;
+        this.shared = shared;
+    }
+
+    private SingleFlight(SingleFlight<T> call, UnaryOperator<Context> detach, Supplier<@Nullable Shared> shared) {
+        this.target = call.target;
+        this.options = call.options;
+        this.lookup = call.lookup;
+        this.compute = call.compute;
+        this.alone = call.alone;
         this.detach = detach;
         this.shared = shared;
     }
@@ -58,7 +70,6 @@ public final class SingleFlight<T> extends Mono<T> {
             throw new IllegalArgumentException("singleFlight cannot use permits, readLock() or reentrant(): several "
                     + "callers would compute at once. Pass options without them, not " + options);
         }
-        locks.acquireOrFail(key, options); // throws for bad arguments, and sends nothing
         return new SingleFlight<>(new Target(locks, key), options, Objects.requireNonNull(lookup, "lookup"),
                 Objects.requireNonNull(compute, "compute"), UnaryOperator.identity(), () -> null);
     }
@@ -66,7 +77,7 @@ public final class SingleFlight<T> extends Mono<T> {
     /** The same call, whose subscribers share a flight with all others for this key. */
     public Mono<T> sharedIn(Flights flights, LockKey key) {
         Shared fixed = new Shared(flights, key);
-        return new SingleFlight<>(target, options, lookup, compute, detach, () -> fixed);
+        return new SingleFlight<>(this, detach, () -> fixed);
     }
 
     /**
@@ -76,7 +87,7 @@ public final class SingleFlight<T> extends Mono<T> {
      * @param outside removes from the first caller's context what the wrapper knows to end with that caller
      */
     public Mono<T> sharedWith(Supplier<@Nullable ReactiveRedisLocks> delegate, UnaryOperator<Context> outside) {
-        return new SingleFlight<>(target, options, lookup, compute, outside, () -> {
+        return new SingleFlight<>(this, outside, () -> {
             ReactiveRedisLocks locks = delegate.get();
             return locks != null && locks.singleFlight(key(), options, lookup, compute) instanceof SingleFlight<T> call
                     ? call.shared.get() : null;
@@ -93,16 +104,9 @@ public final class SingleFlight<T> extends Mono<T> {
     public void subscribe(CoreSubscriber<? super T> actual) {
         Mono.defer(() -> {
             Shared in = shared.get();
-            return in == null ? orElse(Mono.defer(this::alone)) : in.flights.serve(this, in.key);
+            return in != null ? in.flights.serve(this, in.key)
+                    : orElse(alone.contextWrite(detach).onErrorResume(LockNotAcquiredException.class, this::lastLook));
         }).subscribe(actual);
-    }
-
-    private Mono<T> alone() {
-        AtomicBoolean acquired = new AtomicBoolean();
-        return locked(options.finishOnCancel(), lock -> {
-            acquired.set(true);
-            return work(lock, () -> true);
-        }).onErrorResume(failure -> failure instanceof LockNotAcquiredException && !acquired.get(), this::lastLook);
     }
 
     LockOptions options() {
