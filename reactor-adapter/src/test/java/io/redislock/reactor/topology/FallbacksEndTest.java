@@ -59,8 +59,10 @@ class FallbacksEndTest {
         awaitMode(locks, "Pub/Sub");
         assertWakes(server, locks);
 
+        LoggedLines logged = deployment.own(new LoggedLines());
         deployment.run(server, CommandType.ACL, "SETUSER default +client|tracking");
         awaitMode(locks, "client tracking");
+        Await.until("that is logged", () -> !logged.with("rely on client tracking").isEmpty());
         assertWakes(server, locks);
     }
 

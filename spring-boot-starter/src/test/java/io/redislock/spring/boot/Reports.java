@@ -49,9 +49,12 @@ record Reports(ReactiveRedisLocks locks, ReactiveRedisTemplate<String, String> r
 
     // snippet: flight-anyway
     Mono<String> reportAtAnyCost(String tenant, String id) {
-        return report(tenant, id).onErrorResume(
-                failure -> failure instanceof LockUnavailableException || failure instanceof DataAccessException,
-                failure -> build(tenant, id));
+        String key = "report:" + tenant + ":" + id;
+        Mono<String> lookup = Mono.defer(() -> redis.opsForValue().get(key)).onErrorComplete(DataAccessException.class);
+        return locks.singleFlight("rebuild:" + key, lookup, lock -> build(tenant, id)
+                        .delayUntil(built -> redis.opsForValue().set(key, built, Duration.ofMinutes(10))
+                                .onErrorComplete(DataAccessException.class)))
+                .onErrorResume(LockUnavailableException.class, unavailable -> build(tenant, id));
     }
     // end
 

@@ -19,6 +19,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.context.ApplicationContext;
 import org.springframework.dao.DataAccessException;
+import org.springframework.dao.QueryTimeoutException;
 import org.springframework.data.redis.cache.RedisCacheManager;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
 import org.springframework.data.redis.core.ReactiveStringRedisTemplate;
@@ -75,6 +76,19 @@ class ReportsTest {
                     .isInstanceOf(LockUnavailableException.class);
             assertThat(reports.reportAtAnyCost("ben", id).block(PATIENCE)).isEqualTo("report 2 of ben");
         });
+    }
+
+    @Test
+    void failureOfTheDatabaseIsNoReasonToComputeAgain() {
+        try (EmbeddedRedis redis = EmbeddedRedis.start()) {
+            Contexts.on(redis).run(context -> {
+                AtomicInteger attempts = new AtomicInteger();
+                Reports reports = reports(context, () -> Mono.error(
+                        new QueryTimeoutException("attempt " + attempts.incrementAndGet())));
+
+                assertThatThrownBy(() -> reports.reportAtAnyCost("anna", id).block(PATIENCE)).hasMessage("attempt 1");
+            });
+        }
     }
 
     @Test

@@ -111,7 +111,7 @@ public final class PubSub {
     private void failed(Throwable failure) {
         boolean hadWorked = subscriptions != null;
         subscriptions = null;
-        obstacle = failure.getMessage()
+        obstacle = String.valueOf(failure.getMessage()).replaceFirst("\\.$", "")
                 + (RedisError.of(failure) == RedisError.DENIED ? ". Grant " + dialect.permissions() : "");
         if (isRefusal(failure)) {
             publishing = false;
@@ -149,9 +149,13 @@ public final class PubSub {
                 && (isRefusal(failure) || !scriptAccepted && RedisError.of(failure) == RedisError.OTHER);
     }
 
+    /** Tracking works. */
     public void stop() {
         listening.update(Disposables.disposed());
         publishing = false;
+        if (!logged.getAndSet("").isEmpty()) {
+            LOG.info("Callers that wait for a lock rely on client tracking now");
+        }
     }
 
     /** Stops for good, and returns what completes when the connection is closed. */
