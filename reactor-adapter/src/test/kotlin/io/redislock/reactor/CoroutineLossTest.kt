@@ -4,8 +4,8 @@ import io.redislock.LockLoss
 import io.redislock.LockLostException
 import io.redislock.LockOptions
 import io.redislock.LockUnavailableException
+import io.redislock.reactor.support.FaultyLockStore.Fault
 import io.redislock.reactor.support.VirtualLocks
-import io.redislock.test.internal.InMemoryLockStore.Fault
 import io.redislock.testsupport.Await
 import java.time.Duration
 import java.util.concurrent.CopyOnWriteArrayList

@@ -8,7 +8,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.StoreLocks;
 import io.redislock.reactor.support.EventLog;
-import io.redislock.test.internal.InMemoryLockStore;
+import io.redislock.reactor.support.FaultyLockStore;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.Rounds;
 import java.time.Duration;
@@ -28,7 +28,7 @@ class LeaseRaceTest {
     private static final Duration MORE = Duration.ofMinutes(2);
 
     private final EventLog events = new EventLog();
-    private final InMemoryLockStore store = new InMemoryLockStore(LeaseClock.system());
+    private final FaultyLockStore store = new FaultyLockStore(LeaseClock.system());
     private final ReactiveRedisLocks locks = StoreLocks.on(store, LeaseClock.system(), RENEWED, events);
 
     @Test

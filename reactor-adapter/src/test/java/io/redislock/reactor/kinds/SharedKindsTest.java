@@ -4,8 +4,8 @@ import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.FaultyLockStore;
 import io.redislock.reactor.support.VirtualLocks;
-import io.redislock.test.internal.InMemoryLockStore;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -190,8 +190,8 @@ class SharedKindsTest {
                     () -> seen.add(weight.addAndGet(own)), in -> Mono.delay(Duration.ofMillis(random.nextInt(40))),
                     in -> weight.addAndGet(-own))).toFuture());
             switch (random.nextInt(200)) {
-                case 0 -> virtual.store.faults(InMemoryLockStore.Fault.REPLY_LOST);
-                case 1, 2, 3 -> virtual.store.faults(InMemoryLockStore.Fault.RESENT, InMemoryLockStore.Fault.REFUSED);
+                case 0 -> virtual.store.faults(FaultyLockStore.Fault.REPLY_LOST);
+                case 1, 2, 3 -> virtual.store.faults(FaultyLockStore.Fault.RESENT, FaultyLockStore.Fault.REFUSED);
                 default -> virtual.pass(Duration.ofMillis(random.nextInt(2) * random.nextInt(60)));
             }
             if (random.nextInt(6) == 0) {

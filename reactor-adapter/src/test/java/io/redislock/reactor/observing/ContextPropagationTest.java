@@ -5,9 +5,9 @@ import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.observing.TracedLocks.Scope;
+import io.redislock.reactor.support.FaultyLockStore;
+import io.redislock.reactor.support.FaultyLockStore.Fault;
 import io.redislock.reactor.support.WorkExit;
-import io.redislock.test.internal.InMemoryLockStore;
-import io.redislock.test.internal.InMemoryLockStore.Fault;
 import io.redislock.testsupport.Await;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
@@ -35,7 +35,7 @@ class ContextPropagationTest {
 
     private final TracedLocks traced = new TracedLocks();
     private final ReactiveRedisLocks locks = traced.locks;
-    private final InMemoryLockStore store = traced.store;
+    private final FaultyLockStore store = traced.store;
     private final SeenTrace seen = traced.seen;
 
     @ParameterizedTest

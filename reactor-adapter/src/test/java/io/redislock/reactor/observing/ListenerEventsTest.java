@@ -2,8 +2,8 @@ package io.redislock.reactor.observing;
 
 import io.redislock.LockOptions;
 import io.redislock.reactor.support.EventLog;
+import io.redislock.reactor.support.FaultyLockStore.Fault;
 import io.redislock.reactor.support.VirtualLocks;
-import io.redislock.test.internal.InMemoryLockStore.Fault;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;

@@ -2,8 +2,8 @@ package io.redislock.reactor.observing;
 
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
+import io.redislock.reactor.support.FaultyLockStore.Fault;
 import io.redislock.reactor.support.VirtualLocks;
-import io.redislock.test.internal.InMemoryLockStore.Fault;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;

@@ -5,7 +5,7 @@ import io.redislock.internal.lease.LeaseClock;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.StoreLocks;
-import io.redislock.test.internal.InMemoryLockStore;
+import io.redislock.reactor.support.FaultyLockStore;
 import io.redislock.testsupport.Await;
 import java.time.Duration;
 import java.util.function.Function;
@@ -24,7 +24,7 @@ public final class TracedLocks {
     enum Scope { WITH_LOCK, WITH_LOCK_MANY, USING_WHEN }
 
     public final SeenTrace seen = new SeenTrace();
-    public final InMemoryLockStore store = new InMemoryLockStore(LeaseClock.system());
+    public final FaultyLockStore store = new FaultyLockStore(LeaseClock.system());
     public final ReactiveRedisLocks locks = StoreLocks.on(new SeeingStore(store, seen), LeaseClock.system(),
             OPTIONS);
 

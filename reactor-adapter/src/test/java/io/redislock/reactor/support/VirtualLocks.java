@@ -4,7 +4,6 @@ import io.redislock.LockListener;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.StoreLocks;
-import io.redislock.test.internal.InMemoryLockStore;
 import io.redislock.test.internal.ReactorClock;
 import java.time.Duration;
 import java.util.function.Consumer;
@@ -16,7 +15,7 @@ public final class VirtualLocks implements AutoCloseable {
 
     public final VirtualTimeScheduler time = VirtualTime.install();
     private final ReactorClock clock = new ReactorClock();
-    public final InMemoryLockStore store = new InMemoryLockStore(clock);
+    public final FaultyLockStore store = new FaultyLockStore(clock);
     public final ReactiveRedisLocks locks;
     private final LockListener listener;
 

@@ -9,9 +9,9 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.StoreLocks;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.support.EventLog;
+import io.redislock.reactor.support.FaultyLockStore;
+import io.redislock.reactor.support.FaultyLockStore.Fault;
 import io.redislock.reactor.support.VirtualLocks;
-import io.redislock.test.internal.InMemoryLockStore;
-import io.redislock.test.internal.InMemoryLockStore.Fault;
 import io.redislock.test.internal.ReactorClock;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
@@ -42,7 +42,7 @@ class HandingOnTest {
     private static final LockOptions OPTIONS = LockOptions.defaults().expiry(MINUTE).retry(10, MINUTE);
 
     private final VirtualLocks virtual = new VirtualLocks();
-    private final InMemoryLockStore store = virtual.store;
+    private final FaultyLockStore store = virtual.store;
     /** What the event loop runs next. */
     private final Queue<Runnable> tasks = new ArrayDeque<>();
     private final EventLog events = new EventLog();

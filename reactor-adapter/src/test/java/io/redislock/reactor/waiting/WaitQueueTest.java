@@ -2,9 +2,9 @@ package io.redislock.reactor.waiting;
 
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
+import io.redislock.reactor.support.FaultyLockStore.Fault;
 import io.redislock.reactor.support.VirtualLocks;
 import io.redislock.reactor.support.Waiters;
-import io.redislock.test.internal.InMemoryLockStore.Fault;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

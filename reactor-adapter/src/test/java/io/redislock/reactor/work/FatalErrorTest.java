@@ -5,8 +5,8 @@ import io.redislock.internal.lease.LeaseClock;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.StoreLocks;
+import io.redislock.reactor.support.FaultyLockStore;
 import io.redislock.reactor.support.VirtualLocks;
-import io.redislock.test.internal.InMemoryLockStore;
 import io.redislock.testsupport.Await;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -37,7 +37,7 @@ class FatalErrorTest {
     /** In real time, because virtual time stops when one of its tasks throws. */
     @Test
     void errorOfOneExtensionsListenerDoesNotStopTheNextExtension() {
-        InMemoryLockStore store = new InMemoryLockStore(LeaseClock.system());
+        FaultyLockStore store = new FaultyLockStore(LeaseClock.system());
         ReactiveRedisLocks locks =
                 StoreLocks.on(store, LeaseClock.system(), LockOptions.defaults());
         VirtualTimeScheduler.reset();

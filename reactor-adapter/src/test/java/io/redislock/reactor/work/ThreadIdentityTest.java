@@ -8,8 +8,8 @@ import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.StoreLocks;
+import io.redislock.reactor.support.FaultyLockStore;
 import io.redislock.reactor.support.VirtualLocks;
-import io.redislock.test.internal.InMemoryLockStore;
 import io.redislock.test.internal.ReactorClock;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -61,7 +61,7 @@ class ThreadIdentityTest {
     void closingThatAStrangerAwaitsDoesNotJoin() {
         ReactorClock clock = new ReactorClock();
         ReactiveRedisLocks others =
-                StoreLocks.on(new InMemoryLockStore(clock), clock, builder -> builder.drainTimeout(MINUTE));
+                StoreLocks.on(new FaultyLockStore(clock), clock, builder -> builder.drainTimeout(MINUTE));
         RedisLock last = others.acquire("last").block();
 
         assertDoesNotJoinAfter(others.close(), () -> last.release().subscribe());

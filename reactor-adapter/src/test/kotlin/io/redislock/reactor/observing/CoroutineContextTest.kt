@@ -17,10 +17,10 @@ import io.redislock.reactor.micrometer.ObservedLocks
 import io.redislock.reactor.observing.TracedLocks.TRACE
 import io.redislock.reactor.queryAndAwait
 import io.redislock.reactor.releaseAndAwait
+import io.redislock.reactor.support.FaultyLockStore.Fault
 import io.redislock.reactor.support.LocksFixture
 import io.redislock.reactor.takeAndAwait
 import io.redislock.reactor.withLockAndAwait
-import io.redislock.test.internal.InMemoryLockStore.Fault
 import io.redislock.testsupport.Await
 import java.time.Duration
 import java.util.concurrent.CopyOnWriteArrayList

@@ -10,7 +10,7 @@ import reactor.core.publisher.Mono;
  * Replies that come at once, on the thread of the caller. When a lock passes from caller to caller, each reply comes
  * within the one before. Some levels down they wait until those above are done, or the stack would overflow.
  */
-final class NestedReplies {
+public final class NestedReplies {
 
     private static final int MOST_LEVELS = 8;
 
@@ -22,7 +22,7 @@ final class NestedReplies {
     private NestedReplies() {
     }
 
-    static <T> Mono<T> reply(T value) {
+    public static <T> Mono<T> reply(T value) {
         return Mono.create(subscriber -> OF_THREAD.get().emit(() -> subscriber.success(value)));
     }
 

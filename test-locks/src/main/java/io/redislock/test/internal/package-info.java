@@ -1,6 +1,6 @@
 /**
- * What {@link io.redislock.test.InMemoryLocks} is made of, with more faults, for the library's own tests. Not for users:
- * it may change with every version.
+ * What {@link io.redislock.test.InMemoryLocks} is made of. The library's own tests use it too. Not for users: it may
+ * change with every version.
  */
 @NullMarked
 package io.redislock.test.internal;

@@ -3,15 +3,15 @@ package io.redislock.reactor.internal.store.quorum;
 import io.redislock.internal.lease.LeaseClock;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.LockStoreContract;
-import io.redislock.test.internal.InMemoryLockStore;
+import io.redislock.reactor.support.FaultyLockStore;
 import java.util.List;
 import java.util.stream.Stream;
 
 /** The contract over three stores in memory. */
 class QuorumLockStoreTest extends LockStoreContract {
 
-    private final List<InMemoryLockStore> servers =
-            Stream.generate(() -> new InMemoryLockStore(LeaseClock.system())).limit(3).toList();
+    private final List<FaultyLockStore> servers =
+            Stream.generate(() -> new FaultyLockStore(LeaseClock.system())).limit(3).toList();
     private final LockStore store = new QuorumLockStore(List.copyOf(servers));
 
     @Override

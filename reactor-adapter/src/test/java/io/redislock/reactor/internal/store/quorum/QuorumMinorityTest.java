@@ -18,10 +18,10 @@ import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Time;
+import io.redislock.reactor.support.FaultyLockStore;
+import io.redislock.reactor.support.FaultyLockStore.Fault;
 import io.redislock.reactor.support.VirtualLocks;
 import io.redislock.reactor.support.VirtualTime;
-import io.redislock.test.internal.InMemoryLockStore;
-import io.redislock.test.internal.InMemoryLockStore.Fault;
 import io.redislock.test.internal.ReactorClock;
 import io.redislock.testsupport.Await;
 import java.security.SecureRandom;
@@ -48,11 +48,11 @@ class QuorumMinorityTest {
     private static final Duration IMPATIENT = Duration.ofMillis(200);
     private static final LockKey KEY = LockKey.of("", "key");
 
-    private final List<InMemoryLockStore> servers =
-            Stream.generate(() -> new InMemoryLockStore(LeaseClock.system())).limit(3).toList();
-    private final InMemoryLockStore first = servers.get(0);
-    private final InMemoryLockStore second = servers.get(1);
-    private final InMemoryLockStore third = servers.get(2);
+    private final List<FaultyLockStore> servers =
+            Stream.generate(() -> new FaultyLockStore(LeaseClock.system())).limit(3).toList();
+    private final FaultyLockStore first = servers.get(0);
+    private final FaultyLockStore second = servers.get(1);
+    private final FaultyLockStore third = servers.get(2);
     private final LockStore quorum = new QuorumLockStore(List.copyOf(servers), Time.of(LeaseClock.system()));
     private final OwnerToken token = new OwnerTokens(new SecureRandom()).next();
 
@@ -379,7 +379,7 @@ class QuorumMinorityTest {
         released(third);
     }
 
-    private void released(InMemoryLockStore server) {
+    private void released(FaultyLockStore server) {
         Await.until("the key is released", () -> server.releases() > 0 && server.value("key").isEmpty());
     }
 

@@ -1,0 +1,178 @@
+package io.redislock.reactor.support;
+
+import io.redislock.LockOptions;
+import io.redislock.internal.lease.LeaseClock;
+import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.test.internal.InMemoryLockStore;
+import io.redislock.test.internal.NestedReplies;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicIntegerArray;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
+
+/** A store in memory that counts its commands, and whose answers can be delayed or lost. */
+public final class FaultyLockStore extends InMemoryLockStore {
+
+    private final Deque<Fault> faults = new ArrayDeque<>();
+    private final Queue<Runnable> late = new ConcurrentLinkedQueue<>();
+    private final AtomicIntegerArray haveRun = new AtomicIntegerArray(Command.values().length);
+    private final AtomicInteger commands = new AtomicInteger();
+    private volatile Duration latency = Duration.ZERO;
+    private @Nullable String whyNoFencingTokens;
+
+    /** What happens to a command. */
+    public enum Fault {
+        /** The command runs and its reply never comes. */
+        REPLY_LOST,
+        /** The command does not run, and no reply or end of it is ever reported. */
+        NO_REPLY,
+        /** The command runs, is sent again, and the second reply comes. */
+        RESENT,
+        /** The command is refused, without effect. */
+        REFUSED,
+        /** The command runs when {@link #runLate} is called, after all that was sent since. */
+        LATE
+    }
+
+    public FaultyLockStore(LeaseClock clock) {
+        super(clock);
+    }
+
+    /** Sets the server's clock forward, or back. Nothing expires by it. */
+    public synchronized void stepServerClock(Duration step) {
+        server.stepClock(step);
+    }
+
+    /** Becomes a store that cannot mint fencing tokens. */
+    public void refuseFencingTokens(String why) {
+        whyNoFencingTokens = why;
+    }
+
+    /** How long a reply takes from now on; the command itself runs at once. */
+    public void latency(Duration latency) {
+        this.latency = latency;
+    }
+
+    /** Lets the next command, and those after it, meet these faults in this order. */
+    public synchronized void faults(Fault... next) {
+        faults.addAll(List.of(next));
+    }
+
+    /** Runs the commands that are {@link Fault#LATE}. */
+    public void runLate() {
+        for (Runnable next = late.poll(); next != null; next = late.poll()) {
+            next.run();
+        }
+    }
+
+    /** How many faults no command has met yet. */
+    public synchronized int faultsLeft() {
+        return faults.size();
+    }
+
+    /** No further faults. */
+    public synchronized void clearFaults() {
+        faults.clear();
+    }
+
+    /** How many commands were sent, refused ones included. */
+    public int commands() {
+        return commands.get();
+    }
+
+    /** How many prolong commands have run. */
+    public int prolongations() {
+        return haveRun.get(Command.PROLONG.ordinal());
+    }
+
+    /** How many query commands have run. */
+    public int queries() {
+        return haveRun.get(Command.QUERY.ordinal());
+    }
+
+    /** How many acquire commands have run. */
+    public int acquisitions() {
+        return haveRun.get(Command.ACQUIRE.ordinal());
+    }
+
+    /** How many release commands have run. */
+    public int releases() {
+        return haveRun.get(Command.RELEASE.ordinal());
+    }
+
+    @Override
+    public @Nullable String whyUnsupported(LockOptions options) {
+        return options.isFenced() && whyNoFencingTokens != null
+                ? "fenced() cannot be had here: " + whyNoFencingTokens : null;
+    }
+
+    @Override
+    protected <T> Mono<Answer<T>> answer(Command kind, Duration timeout, Supplier<T> command) {
+        return super.answer(kind, timeout, () -> {
+            haveRun.incrementAndGet(kind.ordinal());
+            return command.get();
+        }).doFirst(commands::incrementAndGet);
+    }
+
+    @Override
+    protected <T> Mono<Answer<T>> run(Duration timeout, Supplier<T> command) {
+        T reply;
+        Fault fault;
+        synchronized (this) {
+            fault = faults.poll();
+            if (fault == Fault.NO_REPLY) {
+                return Mono.delay(timeout).then(Mono.error(() ->
+                        StoreFailure.timedOut("no reply", null, true, Mono.never(), Mono.never())));
+            }
+            if (fault == Fault.REFUSED) {
+                return Mono.error(StoreFailure.withoutEffect("refused", null));
+            }
+            if (fault == Fault.LATE) {
+                return whenItRuns(command, timeout);
+            }
+            reply = command.get();
+            if (fault == Fault.RESENT) {
+                reply = command.get();
+            }
+        }
+        if (fault == Fault.REPLY_LOST) {
+            return Mono.delay(timeout).then(Mono.error(() ->
+                    StoreFailure.timedOut("no reply", null, true, Mono.empty(), Mono.empty())));
+        }
+        Answer<T> answer = new Answer<>(reply, fault == Fault.RESENT);
+        return latency.isZero() ? NestedReplies.reply(answer) : late(answer, timeout);
+    }
+
+    /** The reply after the latency; when the timeout comes first, a failure that tells the reply later. */
+    private <T> Mono<Answer<T>> late(Answer<T> answer, Duration timeout) {
+        if (latency.compareTo(timeout) < 0) {
+            return Mono.delay(latency).thenReturn(answer);
+        }
+        Sinks.One<Answer<T>> late = Sinks.one();
+        Mono.delay(latency).subscribe(tick -> late.tryEmitValue(answer));
+        return Mono.delay(timeout).then(Mono.error(() -> StoreFailure.timedOut("no reply", null, true,
+                late.asMono().then(), late.asMono())));
+    }
+
+    private <T> Mono<Answer<T>> whenItRuns(Supplier<T> command, Duration timeout) {
+        Sinks.One<Answer<T>> reply = Sinks.one();
+        late.add(() -> {
+            T replied;
+            synchronized (this) {
+                replied = command.get();
+            }
+            reply.tryEmitValue(new Answer<>(replied, false));
+        });
+        return reply.asMono().timeout(timeout, Mono.error(() ->
+                StoreFailure.timedOut("no reply", null, true, reply.asMono().then(), reply.asMono())));
+    }
+}
