@@ -1,38 +1,28 @@
 package io.redislock.examples.moving;
 
-import java.util.concurrent.ThreadLocalRandom;
+import java.util.List;
 
+import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
-import org.redisson.api.RLockReactive;
-import org.redisson.api.RedissonClient;
 import reactor.core.publisher.Mono;
 
 /**
- * For the time in which some instances lock with Redisson alone: work under its lock and that of this library. All
- * instances take them in the same order, so none waits for another in a circle.
+ * For the time in which some instances have only the old library's lock. The old code stays as it is, because only a
+ * lock of the same type is sure to exclude and wake those instances.
  */
 final class BothLocks {
 
     private final ReactiveRedisLocks locks;
-    private final RedissonClient redisson;
 
-    BothLocks(ReactiveRedisLocks locks, RedissonClient redisson) {
+    BothLocks(ReactiveRedisLocks locks) {
         this.locks = locks;
-        this.redisson = redisson;
     }
 
     // snippet: both-locks
-    <T> Mono<T> withBothLocks(String key, Mono<T> work) {
-        RLockReactive old = redisson.reactive().getLock(key);
-        return locks.withLock(key, lock -> {
-            long owner = ThreadLocalRandom.current().nextLong(); // unique per call
-            return Mono.usingWhen(
-                    // cache() survives cancellation, so the lock cannot leak.
-                    Mono.just(old.lock(owner).thenReturn(true).cache()),
-                    locked -> locked.flatMap(acquired -> work),
-                    // A failed unlock must not replace the result.
-                    locked -> locked.onErrorReturn(true).flatMap(acquired -> old.unlock(owner)).onErrorComplete());
-        });
+    <T> Mono<T> withBothLocks(List<String> keys, LockOptions options, Mono<T> oldCode) {
+        // finishOnCancel() keeps the new lock until the old code ends, even if the caller disconnects.
+        // cache() keeps a lost lock from cancelling the old code, which could leak the old lock.
+        return locks.withLocks(keys, options.finishOnCancel(), held -> oldCode.cache());
     }
     // end
 }

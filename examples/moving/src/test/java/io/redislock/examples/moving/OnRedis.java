@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.api.sync.RedisCommands;
+import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.EmbeddedRedis;
 import org.junit.jupiter.api.extension.BeforeEachCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
@@ -16,6 +17,11 @@ final class OnRedis implements BeforeEachCallback {
     static final RedisClient CLIENT = RedisClient.create(REDIS.uri());
 
     static final RedisCommands<String, String> COMMANDS = CLIENT.connect().sync();
+
+    /** Another instance of the application. */
+    static ReactiveRedisLocks instance(String keyPrefix) {
+        return ReactiveRedisLocks.builder(CLIENT).keyPrefix(keyPrefix).build();
+    }
 
     /** For the libraries that are built on Spring Data. */
     static LettuceConnectionFactory springData() {

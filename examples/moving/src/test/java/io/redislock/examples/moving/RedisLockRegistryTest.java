@@ -3,7 +3,10 @@ package io.redislock.examples.moving;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 
+import java.time.Duration;
 import java.util.ConcurrentModificationException;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Lock;
 
 import io.lettuce.core.RedisClient;
@@ -11,13 +14,18 @@ import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.testsupport.Await;
+import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
+import org.springframework.integration.leader.DefaultCandidate;
 import org.springframework.integration.redis.util.RedisLockRegistry;
 import org.springframework.integration.redis.util.RedisLockRegistry.RedisLockType;
+import org.springframework.integration.support.leader.LockRegistryLeaderInitiator;
+import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 
 /** Old instances lock with Spring Integration's registry, new ones with this library, and they exclude each other. */
@@ -25,10 +33,13 @@ import reactor.core.publisher.Mono;
 class RedisLockRegistryTest {
 
     private static final LettuceConnectionFactory CONNECTIONS = OnRedis.springData();
-    private static final LockOptions NO_WAIT = LockOptions.defaults().noWait();
+    private static final ReactiveRedisLocks BETWEEN = OnRedis.instance("lock:");
+    private static final ReactiveRedisLocks NEW = OnRedis.instance("lock:");
+    private static final List<String> KEYS = List.of("123");
 
     private final RedisClient client = OnRedis.CLIENT;
     private final RedisLockRegistry registry = new RedisLockRegistry(CONNECTIONS, "orders");
+    private final RedisLockRegistry wrappedRegistry = new RedisLockRegistry(CONNECTIONS, "orders");
 
     // snippet: registry
     ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client)
@@ -36,35 +47,81 @@ class RedisLockRegistryTest {
             .build();
 
     Mono<String> pay(String id) {
-        return locks.withLock(id, lock -> charge(id));
+        return locks.withLock(id, locks.defaults().finishOnCancel(), lock -> charge(id));
     }
     // end
 
+    private Runnable payment = () -> { };
+
     private Mono<String> charge(String id) {
-        return Mono.just("charged " + id);
+        return Version.async(payment).thenReturn("charged " + id);
     }
 
     @AfterEach
     void close() {
         locks.close().block(Await.PATIENCE);
         registry.destroy();
+        wrappedRegistry.destroy();
+    }
+
+    @AfterAll
+    static void closeInstances() {
+        Mono.when(BETWEEN.close(), NEW.close()).block(Await.PATIENCE);
+    }
+
+    @Test
+    void sharingTheKeyOfASpinLockLosesNoUpdate() {
+        registry.setIdleBetweenTries(Duration.ofMillis(5));
+        Version paying = (wait, work) -> {
+            if (wait.isZero()) { // pay() always waits
+                return Version.migrated(locks, KEYS, locks.defaults()).call(wait, work);
+            }
+            payment = work;
+            return pay("123").hasElement();
+        };
+
+        Version.assertExclusion(paying, Version.blockingOn(() -> registry.obtain("123")).uncancelled(), 1);
     }
 
     @ParameterizedTest
     @EnumSource
-    void eachExcludesTheOther(RedisLockType type) {
+    void neitherOfTwoDeploymentsLosesAnUpdateOrAWakeUp(RedisLockType type) {
+        for (RedisLockRegistry each : List.of(registry, wrappedRegistry)) {
+            each.setRedisLockType(type);
+            each.setIdleBetweenTries(Duration.ofMillis(5));
+        }
+        LockOptions options = LockOptions.defaults();
+        Version between = Version.blockingOn(() -> wrappedRegistry.obtain("123")).wrapped(BETWEEN, KEYS, options);
+
+        Version.assertExclusion(between, Version.blockingOn(() -> registry.obtain("123")).uncancelled(), 1);
+        Version.assertExclusion(between, Version.migrated(NEW, KEYS, options), 1);
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void oldAndNewCandidatesLeadInTurn(RedisLockType type) {
         registry.setRedisLockType(type);
-        Lock theirs = registry.obtain("123");
+        LockRegistryLeaderInitiator old =
+                new LockRegistryLeaderInitiator(registry, new DefaultCandidate("old", "outbox"));
+        old.setHeartBeatMillis(20);
+        AtomicBoolean leads = new AtomicBoolean();
+        old.start();
+        try {
+            Await.until("the old one leads", old.getContext()::isLeader);
+            Disposable candidacy =
+                    locks.whileLeader("outbox", term -> Mono.never().doFirst(() -> leads.set(true))).subscribe();
+            assertThat(Await.within(Duration.ofMillis(100), leads::get)).isFalse();
 
-        theirs.lock();
-        assertThat(locks.acquire("123", NO_WAIT).blockOptional(Await.PATIENCE)).isEmpty();
-        theirs.unlock();
-        assertThat(pay("123").block(Await.PATIENCE)).isEqualTo("charged 123");
+            old.stop();
+            Await.until("the new one leads", leads::get);
+            old.start();
+            assertThat(Await.within(Duration.ofMillis(100), old.getContext()::isLeader)).isFalse();
 
-        RedisLock ours = locks.acquire("123").block(Await.PATIENCE);
-        assertThat(theirs.tryLock()).isFalse();
-        ours.release().block(Await.PATIENCE);
-        assertThat(theirs.tryLock()).isTrue();
+            candidacy.dispose();
+            Await.until("the old one leads again", old.getContext()::isLeader);
+        } finally {
+            old.destroy();
+        }
     }
 
     @ParameterizedTest

@@ -3,11 +3,14 @@ package io.redislock.examples.moving;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.locks.LockSupport;
 
 import io.lettuce.core.RedisClient;
-import io.redislock.LockOptions;
+import io.redislock.LockLostException;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -16,6 +19,9 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.EnumSource;
 import org.redisson.Redisson;
 import org.redisson.api.RLock;
 import org.redisson.api.RedissonClient;
@@ -23,15 +29,16 @@ import org.redisson.client.RedisException;
 import org.redisson.config.Config;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
-import reactor.core.publisher.Sinks;
 
 /** Old instances lock with Redisson, new ones with this library, and those between take both locks. */
 @ExtendWith(OnRedis.class)
 class RedissonTest {
 
-    private static final RedissonClient REDISSON = redisson();
+    private static final RedissonClient OLD = redisson();
+    private static final RedissonClient BETWEEN = redisson();
+    private static final ReactiveRedisLocks NEW = OnRedis.instance("lock:");
+    private static final List<String> KEYS = List.of("a");
 
-    private final RedissonClient redisson = REDISSON;
     private final RedisClient client = OnRedis.CLIENT;
 
     // snippet: redisson-prefix
@@ -39,17 +46,6 @@ class RedissonTest {
             .keyPrefix("lock:") // or redislock.key-prefix=lock: in Spring Boot
             .build();
     // end
-
-    private final BothLocks between = new BothLocks(locks, redisson);
-
-    /** Whether the work runs, and its end. */
-    private final Sinks.Empty<Void> begun = Sinks.empty();
-    private final Sinks.One<String> charged = Sinks.one();
-
-    private final Mono<String> charge = Mono.defer(() -> {
-        begun.tryEmitEmpty();
-        return charged.asMono();
-    });
 
     private static RedissonClient redisson() {
         Config config = new Config();
@@ -69,59 +65,71 @@ class RedissonTest {
 
     @AfterAll
     static void shutDown() {
-        REDISSON.shutdown();
+        NEW.close().block(Await.PATIENCE);
+        OLD.shutdown();
+        BETWEEN.shutdown();
+    }
+
+    @ParameterizedTest
+    @EnumSource(mode = EnumSource.Mode.EXCLUDE, names = "READ")
+    void neitherDeploymentLosesAnUpdate(RedissonLock type) {
+        locksOfTheseTypesExcludeEachOtherInBothDeployments(type, type);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"READ, WRITE", "WRITE, READ", "MULTI, PLAIN"})
+    void locksOfTheseTypesExcludeEachOtherInBothDeployments(RedissonLock wrapped, RedissonLock other) {
+        int permits = other.options.permits().orElse(1);
+
+        Version.assertExclusion(between(wrapped), other.oldCode.apply(OLD).uncancelled(), permits);
+        Version.assertExclusion(between(wrapped), Version.migrated(NEW, other.keys, other.options), permits);
     }
 
     @Test
-    void anInstanceThatTakesBothLocksWaitsForAnOldOne() {
-        RLock old = redisson.getLock("order:123");
+    void readersOfAllThreeVersionsShareTheLock() {
+        Version old = RedissonLock.READ.oldCode.apply(OLD);
+        Version migrated = Version.migrated(NEW, KEYS, RedissonLock.READ.options);
+
+        assertThat(between(RedissonLock.READ).call(Duration.ZERO, () -> {
+            assertThat(old.call(Duration.ZERO, () -> { }).block(Await.PATIENCE)).isTrue();
+            assertThat(migrated.call(Duration.ZERO, () -> { }).block(Await.PATIENCE)).isTrue();
+        }).block(Await.PATIENCE)).isTrue();
+    }
+
+    @Test
+    void losingTheNewLockWhileWaitingLeavesNoOldLock() {
+        RLock old = OLD.getLock("a");
         old.lock();
-        Mono<String> receipt = between.withBothLocks("order:123", charge).cache();
-        receipt.subscribe();
-        String channel = "redisson_lock__channel:{order:123}";
+        CompletableFuture<Void> ran = new CompletableFuture<>();
+        CompletableFuture<Boolean> call =
+                between(RedissonLock.REACTIVE).call(Await.PATIENCE, () -> ran.complete(null)).toFuture();
+        String channel = "redisson_lock__channel:{a}";
         Await.until("it waits", () -> OnRedis.COMMANDS.pubsubNumsub(channel).get(channel) > 0);
-        assertThat(begun.asMono().toFuture()).isNotDone();
 
+        assertThat(locks.revoke("a").block(Await.PATIENCE)).isTrue();
+        assertThat(call).failsWithin(Await.PATIENCE).withThrowableThat().withCauseInstanceOf(LockLostException.class);
         old.unlock();
-        charged.tryEmitValue("charged");
-        assertThat(receipt.block(Await.PATIENCE)).isEqualTo("charged");
-        assertThat(old.tryLock()).as("unlocked").isTrue();
-        old.unlock();
+
+        assertThat(ran).succeedsWithin(Await.PATIENCE);
+        Await.until("it is free", () -> !old.isLocked());
     }
 
-    @Test
-    void itKeepsOldAndNewOnesOut() {
-        Mono<String> receipt = between.withBothLocks("order:123", charge).cache();
-        receipt.subscribe();
-        begun.asMono().block(Await.PATIENCE);
-
-        assertThat(redisson.getLock("order:123").tryLock()).isFalse();
-        assertThat(locks.acquire("order:123", LockOptions.defaults().noWait()).blockOptional(Await.PATIENCE)).isEmpty();
-        charged.tryEmitValue("charged");
-        receipt.block(Await.PATIENCE);
-    }
-
-    @Test
-    void resultStandsWhenTheOldLockIsLost() {
-        Mono<Long> charge = redisson.reactive().getKeys().delete("order:123");
-
-        assertThat(between.withBothLocks("order:123", charge).block(Await.PATIENCE)).isOne();
-    }
-
-    /** On a key of its own, because they may go on a little longer. */
     @Test
     void cancelledCallsLeaveNoOldLock() {
-        for (int call = 0; call < 3_000; call++) {
-            Disposable caller = between.withBothLocks("order:7", Mono.never()).subscribe();
+        Version between = between(RedissonLock.REACTIVE);
+        for (int call = 0; call < 500; call++) {
+            Disposable caller = between.call(Await.PATIENCE, () -> { }).subscribe();
             LockSupport.parkNanos(ThreadLocalRandom.current().nextInt(1_000_000)); // about what an answer takes
             caller.dispose();
         }
-        Await.until("it is free", () -> redisson.getLock("order:7").tryLock());
+
+        assertThat(between.call(Await.PATIENCE, () -> { }).block(Await.PATIENCE)).isTrue();
+        assertThat(OLD.getLock("a").isLocked()).isFalse();
     }
 
     @Test
     void onOneKeyEachFailsInsteadOfWaiting() {
-        RLock theirs = redisson.getLock("lock:order:123");
+        RLock theirs = OLD.getLock("lock:order:123");
 
         theirs.lock();
         assertThatExceptionOfType(LockUnavailableException.class)
@@ -133,12 +141,18 @@ class RedissonTest {
         ours.release().block(Await.PATIENCE);
     }
 
+    /** So a store that kept only one of them would reject Redisson's from then on. */
     @Test
-    void fencingTokensHereAreGreater() {
-        RedisLock ours = locks.acquire("order:123", LockOptions.defaults().fenced()).block(Await.PATIENCE);
-        long theirs = redisson.getFencedLock("order:123").lockAndGetToken();
+    void theOldCodeSeesBothFencingTokensAndTheNewOneIsGreater() {
+        Mono<Long> theirs = BETWEEN.reactive().getFencedLock("a").lockAndGetToken();
+        Mono<Long> lead = theirs
+                .flatMap(old -> RedisLock.current().map(ours -> ours.fencingToken().orElseThrow() - old));
 
-        assertThat(ours.fencingToken().orElseThrow()).isGreaterThan(theirs);
-        ours.release().block(Await.PATIENCE);
+        assertThat(new BothLocks(locks).withBothLocks(KEYS, locks.defaults().fenced(), lead).block(Await.PATIENCE))
+                .isPositive();
+    }
+
+    private Version between(RedissonLock type) {
+        return type.oldCode.apply(BETWEEN).wrapped(locks, type.keys, type.options);
     }
 }

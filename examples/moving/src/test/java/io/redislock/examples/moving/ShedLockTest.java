@@ -1,10 +1,14 @@
 package io.redislock.examples.moving;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.stream.Stream;
 
 import io.lettuce.core.RedisClient;
 import io.redislock.LockLoss;
@@ -18,18 +22,28 @@ import net.javacrumbs.shedlock.core.LockConfiguration;
 import net.javacrumbs.shedlock.core.LockProvider;
 import net.javacrumbs.shedlock.core.LockingTaskExecutor.TaskWithResult;
 import net.javacrumbs.shedlock.core.SimpleLock;
+import net.javacrumbs.shedlock.provider.redis.spring.ReactiveRedisLockProvider;
 import net.javacrumbs.shedlock.provider.redis.spring.RedisLockProvider;
+import net.javacrumbs.shedlock.support.KeepAliveLockProvider;
+import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Named;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
+import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
 
 /** Old instances lock a job with ShedLock, new ones with this library, and one of them runs it. */
 @ExtendWith(OnRedis.class)
 class ShedLockTest {
 
     private static final LettuceConnectionFactory CONNECTIONS = OnRedis.springData();
+    private static final ScheduledExecutorService KEEP_ALIVE = Executors.newSingleThreadScheduledExecutor();
     private static final Duration MINUTE = Duration.ofMinutes(1);
     private static final String KEY = "job-lock:default:nightly-report";
 
@@ -43,17 +57,19 @@ class ShedLockTest {
     // end
 
     private int reports;
+    private Mono<Void> writing = Mono.fromRunnable(() -> reports++);
 
     // snippet: shedlock-job
     Mono<Void> report() {
-        LockOptions job = locks.defaults().noWait().holdAtLeast(Duration.ofMinutes(10));
-        return locks.withLock("nightly-report", job, lock -> writeReport())
-                .onErrorComplete(LockNotAcquiredException.class); // skip if busy
+        LockOptions job = locks.defaults().noWait().holdAtLeast(Duration.ofMinutes(10)).finishOnCancel();
+        return locks.withLock("nightly-report", job, lock -> Mono.defer(this::writeReport).materialize())
+                .onErrorComplete(LockNotAcquiredException.class) // skip if busy
+                .dematerialize(); // the job's own errors pass, even that of a busy lock inside it
     }
     // end
 
     private Mono<Void> writeReport() {
-        return Mono.fromRunnable(() -> reports++);
+        return writing;
     }
 
     @AfterEach
@@ -61,24 +77,46 @@ class ShedLockTest {
         locks.close().block(Await.PATIENCE);
     }
 
-    @Test
-    void aJobThatShedLockRunsIsSkippedHere() {
-        SimpleLock theirs = lockByShedLock(MINUTE, Duration.ZERO).orElseThrow();
-        report().block(Await.PATIENCE);
-        assertThat(reports).isZero();
-
-        theirs.unlock();
-        report().block(Await.PATIENCE);
-        assertThat(reports).isOne();
+    @AfterAll
+    static void stopKeepingAlive() {
+        KEEP_ALIVE.shutdownNow();
     }
 
-    @Test
-    void aJobThatRunsHereIsSkippedByShedLock() {
-        RedisLock ours = locks.acquire("nightly-report").block(Await.PATIENCE);
-        assertThat(lockByShedLock(MINUTE, Duration.ZERO)).isEmpty();
+    static Stream<Named<LockProvider>> providers() {
+        return Stream.of(
+                Named.of("plain", new RedisLockProvider(CONNECTIONS)),
+                Named.of("safe update", new RedisLockProvider.Builder(CONNECTIONS).safeUpdate(true).build()),
+                Named.of("reactive", new ReactiveRedisLockProvider(CONNECTIONS)),
+                Named.of("keep-alive", new KeepAliveLockProvider(new RedisLockProvider(CONNECTIONS), KEEP_ALIVE)));
+    }
 
-        ours.release().block(Await.PATIENCE);
-        assertThat(lockByShedLock(MINUTE, Duration.ZERO)).isPresent();
+    @ParameterizedTest
+    @MethodSource("providers")
+    void eachSkipsTheJobWhileTheOtherRunsIt(LockProvider provider) {
+        SimpleLock theirs = provider.lock(configuration(MINUTE, Duration.ZERO)).orElseThrow();
+        report().block(Await.PATIENCE);
+        assertThat(reports).isZero();
+        theirs.unlock();
+
+        Sinks.Empty<Void> written = Sinks.empty();
+        writing = written.asMono();
+        Disposable caller = report().subscribe();
+        Await.until("it runs", () -> written.currentSubscriberCount() == 1);
+        caller.dispose();
+
+        assertThat(provider.lock(configuration(MINUTE, Duration.ZERO))).isEmpty();
+        assertThat(written.currentSubscriberCount()).as("it goes on without its caller").isOne();
+        written.tryEmitEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"ledger", "nightly-report"})
+    void aBusyLockInsideTheJobFailsItAndTheRunStillCounts(String inner) {
+        locks.acquire("ledger").block(Await.PATIENCE);
+        writing = locks.withLock(inner, locks.defaults().noWait(), lock -> Mono.empty());
+
+        assertThatExceptionOfType(LockNotAcquiredException.class).isThrownBy(() -> report().block(Await.PATIENCE));
+        assertThat(lockByShedLock(MINUTE, Duration.ZERO)).isEmpty();
     }
 
     @Test
