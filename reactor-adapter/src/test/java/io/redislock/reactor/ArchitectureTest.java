@@ -19,7 +19,6 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Map;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.NullMarked;
@@ -83,14 +82,9 @@ class ArchitectureTest {
         slices().matching(INTERNAL + "(**)").should().beFreeOfCycles().check(MAIN);
     }
 
-    /** Each exception names a member of a larger cycle and its size, which may only fall. */
     @Test
     void noCycleHasMoreThanSixClasses() {
-        Map<String, Integer> exceptions = Map.of(
-                ReactiveRedisLocks.class.getName(), 9);
-
-        assertThat(ClassCycles.ofThisModule()).allSatisfy(cycle -> assertThat(cycle).hasSizeLessThanOrEqualTo(
-                cycle.stream().mapToInt(type -> exceptions.getOrDefault(type, 6)).max().orElseThrow()));
+        assertThat(ClassCycles.ofThisModule()).allSatisfy(cycle -> assertThat(cycle).hasSizeLessThanOrEqualTo(6));
     }
 
     @Test

@@ -41,7 +41,8 @@ final class Flight<T> {
     private final Flights flights;
     private final LockKey key;
     private final Passenger<T> first;
-    private final SingleFlight<T> call;
+    private final Loader<T> loader;
+    private final Loader.Locking<T> locking;
     private final Set<Passenger<T>> callers = new LinkedHashSet<>();
     private final Disposable.Composite subscriptions = Disposables.composite();
     private boolean closed;
@@ -49,20 +50,21 @@ final class Flight<T> {
     private long acquiredNanos;
     private volatile @Nullable RedisLock lock;
 
-    Flight(Flights flights, LockKey key, Passenger<T> first) {
+    Flight(Flights flights, LockKey key, Passenger<T> first, Loader.Locking<T> locking) {
+        this.locking = locking;
         this.flights = flights;
         this.key = key;
         this.first = first;
-        this.call = first.call();
+        this.loader = first.loader();
         callers.add(first);
     }
 
     void start() {
         first.onCancel(() -> cancelled(first));
         boolean nested = first.isNested();
-        acquire(call.options(), CallContext.detached(first.context(), nested), failure -> {
+        acquire(loader.options(), CallContext.detached(first.context(), nested), failure -> {
             if (failure instanceof LockNotAcquiredException && lock == null) {
-                goOnWithout(first::equals, call.lastLook(failure));
+                goOnWithout(first::equals, loader.lastLook(failure));
             } else {
                 refusedOrFailed(failure, nested);
             }
@@ -80,7 +82,7 @@ final class Flight<T> {
             pending.dispose();
             return false;
         }
-        caller.await(pending, waited -> dismiss(caller, caller.call().lastLook(busy(waited))));
+        caller.await(pending, waited -> dismiss(caller, caller.loader().lastLook(busy(waited))));
         caller.onCancel(() -> cancelled(caller));
         return true;
     }
@@ -90,7 +92,7 @@ final class Flight<T> {
         BlockedThread function = BlockedThread.bind(null);
         try {
             if (!isClosed()) {
-                subscriptions.add(call.locked(options, this::work).singleOptional()
+                subscriptions.add(locking.withLock(options, this::work).singleOptional()
                         .subscribe(value -> end(Mono.justOrEmpty(value)), onError, null, context));
             }
         } catch (Throwable fatal) { // Reactor throws these, and later callers would join a flight that never ends
@@ -104,7 +106,7 @@ final class Flight<T> {
     private Mono<T> work(RedisLock acquired) {
         acquiredNanos = flights.time.nanoTime();
         lock = acquired;
-        return call.work(acquired, this::beginComputing).doOnTerminate(this::close).doOnCancel(this::close);
+        return loader.work(acquired, this::beginComputing).doOnTerminate(this::close).doOnCancel(this::close);
     }
 
     /** A drain or the pending limit may refuse new work, and still admit the running work that has joined it. */
@@ -121,7 +123,7 @@ final class Flight<T> {
         callers().stream().filter(concerned).forEach(caller -> dismiss(caller, outcome));
         boolean nested = callers().stream().anyMatch(Passenger::isNested);
         // With priority, because its callers are admitted and may have filled the limit.
-        acquire(WaitBudget.endless(call.options()),
+        acquire(WaitBudget.endless(loader.options()),
                 CallContext.withPriority(CallContext.detached(first.context(), nested)),
                 failure -> refusedOrFailed(failure, nested));
     }

@@ -40,13 +40,13 @@ public final class Flights {
         open.remove(key, flight);
     }
 
-    <T> Mono<T> serve(SingleFlight<T> call, LockKey key) {
+    <T> Mono<T> serve(Loader<T> loader, Loader.Locking<T> locking, LockKey key) {
         return signals.scheduled(key, Mono.deferContextual(context -> {
             // Asked now: a blocking function is recognized by its thread, which the lookup may leave.
             WorkScope enclosing = CallContext.of(context).enclosing();
             boolean nested = CallContext.of(context).isNested();
-            return call.orElse(Mono.defer(() -> holds(enclosing, key) ? call.ownKey()
-                    : missed(call, key, nested).onErrorResume(failure -> isRefusal(failure, nested),
+            return loader.orElse(Mono.defer(() -> holds(enclosing, key) ? loader.ownKey()
+                    : missed(loader, locking, key, nested).onErrorResume(failure -> isRefusal(failure, nested),
                             refusal -> closing.refusal(nested ? null : enclosing, refusal))));
         }));
     }
@@ -60,17 +60,17 @@ public final class Flights {
         return failure instanceof LockUnavailableException && closing.refusesLock(nested);
     }
 
-    private <T> Mono<T> missed(SingleFlight<T> call, LockKey key, boolean nested) {
+    private <T> Mono<T> missed(Loader<T> loader, Loader.Locking<T> locking, LockKey key, boolean nested) {
         if (closing.refusesLock(nested)) {
             return Mono.error(Unavailable.closed(key));
         }
-        return Mono.<Mono<T>>create(sink -> board(new Passenger<>(this, call, nested, sink), key))
+        return Mono.<Mono<T>>create(sink -> board(new Passenger<>(this, loader, nested, sink), locking, key))
                 .flatMap(Function.identity());
     }
 
     @SuppressWarnings("unchecked") // the key identifies the value, and so its type
-    private <T> void board(Passenger<T> caller, LockKey key) {
-        Flight<T> own = new Flight<>(this, key, caller);
+    private <T> void board(Passenger<T> caller, Loader.Locking<T> locking, LockKey key) {
+        Flight<T> own = new Flight<>(this, key, caller, locking);
         Flight<T> running;
         do {
             running = (Flight<T>) open.putIfAbsent(key, own);

@@ -16,7 +16,7 @@ import reactor.util.context.Context;
 final class Passenger<T> {
 
     private final Flights flights;
-    private final SingleFlight<T> call;
+    private final Loader<T> loader;
     private final boolean nested;
     private final MonoSink<Mono<T>> sink;
     private final Disposable.Composite held = Disposables.composite();
@@ -25,15 +25,15 @@ final class Passenger<T> {
      * @param nested whether the call comes from running work
      * @param sink takes what the call goes on with
      */
-    Passenger(Flights flights, SingleFlight<T> call, boolean nested, MonoSink<Mono<T>> sink) {
+    Passenger(Flights flights, Loader<T> loader, boolean nested, MonoSink<Mono<T>> sink) {
         this.flights = flights;
-        this.call = call;
+        this.loader = loader;
         this.nested = nested;
         this.sink = sink;
     }
 
-    SingleFlight<T> call() {
-        return call;
+    Loader<T> loader() {
+        return loader;
     }
 
     boolean isNested() {
@@ -56,13 +56,13 @@ final class Passenger<T> {
     Disposable admit(LockKey key, int ahead) {
         Admission admission = flights.admission;
         Admission.Origin origin = Admission.Origin.ofAcquisition(nested || CallContext.of(context()).priority());
-        Admission.Slot slot = admission.admit(key, call.options(), origin, ahead);
+        Admission.Slot slot = admission.admit(key, loader.options(), origin, ahead);
         return () -> admission.end(slot);
     }
 
     /** @param waitOver called on the timer's thread, with the time waited */
     void await(Disposable pending, Consumer<Duration> waitOver) {
-        Duration wait = WaitBudget.whole(call.options());
+        Duration wait = WaitBudget.whole(loader.options());
         held.add(pending); // disposed at once if the caller has ended meanwhile
         held.add(flights.time.schedule(() -> waitOver.accept(wait), wait));
     }
