@@ -48,7 +48,7 @@ public final class FollowingClient extends OwnConnections {
                 : access.apply(client).connecting(opened);
     }
 
-    /** A client that owns its threads takes them along when it is shut down. */
+    /** Uses the present client, because the threads of an earlier one may have been shut down with it. */
     @Override
     public @Nullable Scheduler signalScheduler() {
         return !first.getOptions().isPublishOnScheduler() ? null : Schedulers.fromExecutor(signal -> {

@@ -41,11 +41,12 @@ final class FollowingConnections implements Connections {
 
     private final ClientSource source;
     private final Opener opener;
+    /** Never connects. Commands are parked here while there is no client, or it is still connecting. */
     private final SingleServer meanwhile;
     private final Disposable.Swap connecting = Disposables.swap();
 
     private volatile Route route;
-    /** The last that were open, which know whether this is a Cluster. */
+    /** The connections that were opened last. Unlike {@link #meanwhile}, they know whether this is a Cluster. */
     private volatile Connections opened;
     private volatile @Nullable Throwable failure;
     private volatile @Nullable KeyWatcher watcher;
@@ -83,12 +84,12 @@ final class FollowingConnections implements Connections {
     }
 
     private void connect(Route next, Connections old) {
-        // The old ones first, so that none of their replies meets the new ones.
+        // The old connections are closed first, so that none of their replies arrives after one of the new.
         Mono<Void> closing = old == meanwhile ? Mono.empty()
                 : old.close().onErrorComplete().or(Time.SYSTEM.delay(GRACE).then()).cache();
         closing.subscribe();
         Mono<Connections> attempt = Mono.defer(() -> {
-            present(); // notices a further client while no command does
+            present(); // notices yet another client, even if no command is routed meanwhile
             return route == next ? opener.open(next.client) : Mono.empty();
         });
         if (route == next) {

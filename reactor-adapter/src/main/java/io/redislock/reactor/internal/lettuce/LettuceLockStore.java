@@ -28,7 +28,7 @@ import io.redislock.reactor.internal.store.Subscriptions;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.LongFunction;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -194,16 +194,15 @@ public final class LettuceLockStore implements LockStore, Windowed {
         return Mono.whenDelayError(replication.close(), connections.close());
     }
 
-    private <T> Mono<Answer<T>> script(LockScript script, LongFunction<T> parser, Duration timeout, LockKey key,
+    private <T> Mono<Answer<T>> script(LockScript script, Function<Long, T> parser, Duration timeout, LockKey key,
             String... values) {
-        return new StoreCall<>(connections, StoreRequest.script(script, key.onTheWire(), values), parser::apply,
-                timeout);
+        return new StoreCall<>(connections, StoreRequest.script(script, key.onTheWire(), values), parser, timeout);
     }
 
-    private <T> Mono<Answer<T>> fenced(LockScript script, LongFunction<T> parser, Duration timeout, LockKey key,
+    private <T> Mono<Answer<T>> fenced(LockScript script, Function<Long, T> parser, Duration timeout, LockKey key,
             String... values) {
         return new StoreCall<>(connections,
-                StoreRequest.script(script, key.onTheWire(), List.of(key.companion()), values), parser::apply, timeout);
+                StoreRequest.script(script, key.onTheWire(), List.of(key.companion()), values), parser, timeout);
     }
 
     private static String millis(Duration expiry) {

@@ -24,7 +24,7 @@ record LettuceQueueStore(Connections connections, String lock, @Nullable Notific
 
     private static final String LIFE_MILLIS = Long.toString(LIFE.toMillis());
     private static final String SET = "redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2]) return 1";
-    /** Redis tracks an absent key until it is written, so that is written too. */
+    /** Redis tracks a key that was read until it is written, so even an absent key is set and deleted. */
     private static final String REPLACE = """
             local held = redis.call('GET', KEYS[1])
             if held and held ~= ARGV[1] then return end

@@ -44,7 +44,7 @@ record Notifications(Connections connections) {
                         : after(failure, silently).doOnNext(accepted -> pubSub.scriptRefused(failure)));
     }
 
-    /** A second command for the same change. If the first may have run, it counts as a copy of that. */
+    /** A second command for the same change. If the first may have run, the answer counts as resent. */
     private static <T> Mono<Answer<T>> after(StoreFailure first, Mono<Answer<T>> second) {
         return !first.outcomeUnknown() ? second : second.map(Answer::asResent).onErrorMap(StoreFailure.class,
                 failure -> failure.outcomeUnknown() ? failure.ofPart(Answer::asResent) : first);

@@ -59,10 +59,10 @@ final class AddressCheck {
         });
     }
 
-    /** Checks the address in the background, unless that was done just now. A sign that matters comes again. */
+    /** Checks the address in the background, unless that was done just now. If it has moved, signs recur. */
     void doubt(String address) {
         PrimaryConnection master = connections.get(address);
-        StatefulRedisConnection<String, String> old = master == null ? null : master.outbox().connection();
+        StatefulRedisConnection<String, String> old = master == null ? null : master.connection();
         Fallback pause = pauses.computeIfAbsent(address, first -> new Fallback(Time.SYSTEM, PAUSE, PAUSE));
         if (master == null || old == null || !master.isConnected() || pause.isOn() || !running.add(address)) {
             return;

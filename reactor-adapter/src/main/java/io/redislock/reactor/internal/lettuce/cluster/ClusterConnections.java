@@ -118,7 +118,7 @@ public final class ClusterConnections implements Connections {
         if (other != null) {
             return other;
         }
-        if (closed) { // a reply that was read before has led here
+        if (closed) { // a redirect that was read just before the close has led here
             made.close().subscribe();
         }
         KeyWatcher told = watcher;
@@ -210,8 +210,8 @@ public final class ClusterConnections implements Connections {
         return Mono.defer(() -> {
             PrimaryConnection lost = at(address);
             if (!slots.masters().contains(address) && !lost.isAskedFirst()) {
-                // A question to this server alone is sent again without a connection, and leads back here.
-                Duration pause = lost.outbox().connection() == null ? PAUSE : Duration.ZERO;
+                // Without a pause, a command that is bound to this server would fail, be resent and return at once.
+                Duration pause = lost.connection() == null ? PAUSE : Duration.ZERO;
                 return Time.SYSTEM.delay(pause).doOnNext(tick -> lost.disconnect()).then(Mono.empty());
             }
             refresh.request(true);

@@ -67,13 +67,14 @@ final class SlotMap {
         moved.set(slot);
     }
 
-    private record Claim(String master, long epoch) {
+    /** A node says that this master has a slot, as of this configuration epoch. */
+    private record SlotClaim(String master, long epoch) {
     }
 
-    private record Conflict(Claim winner, Claim loser) {
+    private record Conflict(SlotClaim winner, SlotClaim loser) {
 
         /** Whether this is the losing claim again, from a node that has not heard of the winner's epoch. */
-        boolean refutes(Claim claim, long newestEpoch) {
+        boolean refutes(SlotClaim claim, long newestEpoch) {
             return claim.equals(loser) && newestEpoch < winner.epoch();
         }
     }
@@ -85,7 +86,7 @@ final class SlotMap {
     final class Refresh {
 
         private final long began;
-        private final @Nullable Claim[] claims = new Claim[SlotHash.SLOT_COUNT];
+        private final @Nullable SlotClaim[] claims = new SlotClaim[SlotHash.SLOT_COUNT];
         private final Map<String, BitSet> ownSlots = new HashMap<>();
 
         private Refresh(long began) {
@@ -100,7 +101,7 @@ final class SlotMap {
                 view.nodes().forEach(node -> addClaims(node, newestEpoch));
                 Set<String> losers = new HashSet<>();
                 for (int slot = 0; slot < claims.length; slot++) {
-                    Claim claim = claims[slot];
+                    SlotClaim claim = claims[slot];
                     String current = masterOf(slot);
                     if (claim != null && !claim.master().equals(current) && changedAt[slot] <= began
                             && (changedAt[slot] == began || !serving.contains(current) || disowns(current, slot))) {
@@ -113,13 +114,13 @@ final class SlotMap {
         }
 
         private void addClaims(RedisClusterNode node, long newestEpoch) {
-            Claim claim = new Claim(Redirection.address(node.getUri()), node.getConfigEpoch());
+            SlotClaim claim = new SlotClaim(Redirection.address(node.getUri()), node.getConfigEpoch());
             node.forEachSlot(slot -> {
                 Conflict settled = conflicts[slot];
                 if (settled != null && settled.refutes(claim, newestEpoch)) {
                     return;
                 }
-                Claim best = claims[slot];
+                SlotClaim best = claims[slot];
                 if (best != null && best.epoch() != claim.epoch() && !best.master().equals(claim.master())) {
                     conflicts[slot] = claim.epoch() > best.epoch()
                             ? new Conflict(claim, best) : new Conflict(best, claim);

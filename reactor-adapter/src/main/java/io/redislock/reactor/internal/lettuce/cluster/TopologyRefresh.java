@@ -67,7 +67,7 @@ final class TopologyRefresh {
                 });
     }
 
-    /** Such a master is silent, or about to redirect by itself. A temporary connection would only compete. */
+    /** A master that is being connected to is not asked: a second handshake would only slow down the first. */
     private boolean isConnecting(String address) {
         PrimaryConnection master = connections.get(address);
         return master != null && master.isConnecting();
@@ -84,7 +84,7 @@ final class TopologyRefresh {
     private Map<String, StatefulRedisConnection<String, String>> serving() {
         Map<String, StatefulRedisConnection<String, String>> serving = new HashMap<>();
         connections.forEach((address, master) -> {
-            StatefulRedisConnection<String, String> open = master.outbox().connection();
+            StatefulRedisConnection<String, String> open = master.connection();
             if (open != null && master.isConnected()) {
                 serving.put(address, open);
             }

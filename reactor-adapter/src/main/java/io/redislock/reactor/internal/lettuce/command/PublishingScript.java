@@ -32,7 +32,7 @@ public final class PublishingScript {
         return new Repeated<>(key, all, output);
     }
 
-    /** Is sent once more after an error that says nothing, so that the message is not lost to a passing fault. */
+    /** Is sent once more after an error of unknown kind, so that the message is not lost to a passing fault. */
     private final class Repeated<R> extends StoreRequest.Script<R> {
 
         private volatile boolean repeated;

@@ -1,6 +1,6 @@
 package io.redislock.reactor.internal.lettuce.command;
 
-/** What a {@link StoreCommand} reports to the connection that sends it. */
+/** What a {@link StoreCommand} needs of the outbox that sends it, which is in a package above this one. */
 public interface Sender {
 
     /** A command is being encoded, which happens only on the event loop of the connection. */

@@ -45,7 +45,7 @@ final class ConnectTimeout {
         });
     }
 
-    /** Takes the lower of two estimates: distance stretches both steps, a pause of the server only one. */
+    /** Takes the lower estimate: a distant server makes both slow, while a passing pause affects only one. */
     void measured(Duration handshake, Duration roundTrip) {
         Duration needed = Collections.min(List.of(handshake, roundTrip.multipliedBy(HANDSHAKE_ROUND_TRIPS)));
         usual = bounded(needed.multipliedBy(2));

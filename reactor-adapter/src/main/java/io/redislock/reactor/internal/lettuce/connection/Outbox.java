@@ -91,7 +91,7 @@ public final class Outbox implements Sender {
         return primary;
     }
 
-    public @Nullable StatefulRedisConnection<String, String> connection() {
+    @Nullable StatefulRedisConnection<String, String> connection() {
         return connection;
     }
 

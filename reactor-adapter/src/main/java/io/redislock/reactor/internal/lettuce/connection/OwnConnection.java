@@ -22,17 +22,17 @@ import reactor.core.publisher.Mono;
 /** One connection, to a Redis or to the primary of several. */
 public final class OwnConnection extends OwnConnections {
 
-    /** Never set. It is written to find out whether a server accepts writes. */
+    /** Never set. It is deleted to find out whether a server accepts writes. */
     public static final String UNUSED_KEY = "redislock:never-set";
 
-    /** Random balancing over a primary and two replicas misses the primary that often once in 3,000 times. */
+    /** With a load balancer over a primary and two replicas, 20 dials in a row miss the primary once in 3,000. */
     private static final int REDIALS = 20;
     private static final Duration FIRST_PROBE = Duration.ofSeconds(2);
 
     private final RedisClient client;
     private final List<RedisURI> uris;
     private final String unusedKey;
-    /** Created once, because they learn from each attempt. */
+    /** Created once, because each keeps the latency and the Sentinel reports of earlier attempts. */
     private final Mono<List<Endpoint>> endpoints;
     /** Refilled only when a primary is found, so that an address without one gets a single burst of connections. */
     private final AtomicInteger redials = new AtomicInteger(REDIALS);
@@ -63,10 +63,10 @@ public final class OwnConnection extends OwnConnections {
 
     private Mono<StatefulRedisConnection<String, String>> first() {
         if (uris.size() > 1) {
-            return firstOf(endpoint -> endpoint.awaitPrimary(unusedKey));
+            return firstOf(endpoint -> Stream.of(endpoint.awaitPrimary(unusedKey)));
         }
         if (hasSentinels()) {
-            return firstOf(Endpoint::connect);
+            return firstOf(endpoint -> Stream.of(endpoint.connect()));
         }
         // Only the blocking connect knows the client's own address.
         Mono<StatefulRedisConnection<String, String>> any = uris.isEmpty()
@@ -124,24 +124,20 @@ public final class OwnConnection extends OwnConnections {
      * operator that can drop a value must not follow.
      */
     private Mono<StatefulRedisConnection<String, String>> primary() {
-        return firstOf(this::dial);
+        return firstOf(endpoint -> Stream.of(dial(endpoint)));
     }
 
     private Mono<StatefulRedisConnection<String, String>> subscriber() {
-        return firstOf(endpoint -> dial(endpoint.forPubSub()));
+        return firstOf(endpoint -> Stream.of(dial(endpoint.forPubSub())));
     }
 
     /** A second connection to the present primary. Asking the Sentinels again would triple the round trips. */
     private Mono<StatefulRedisConnection<String, String>> beside() {
-        return firstOfAll(endpoint -> Stream.of(endpoint.tryLastReported(unusedKey), dial(endpoint)));
+        return firstOf(endpoint -> Stream.of(endpoint.tryLastReported(unusedKey), dial(endpoint)));
     }
 
+    /** Makes these attempts at all addresses at once. Emits the first connection, and closes any other. */
     private Mono<StatefulRedisConnection<String, String>> firstOf(
-            Function<Endpoint, Mono<StatefulRedisConnection<String, String>>> connecting) {
-        return firstOfAll(endpoint -> Stream.of(connecting.apply(endpoint)));
-    }
-
-    private Mono<StatefulRedisConnection<String, String>> firstOfAll(
             Function<Endpoint, Stream<Mono<StatefulRedisConnection<String, String>>>> attempts) {
         return Endpoint.closedOnCancel(() -> endpoints.flatMap(known -> {
             List<Mono<StatefulRedisConnection<String, String>>> all = known.stream().flatMap(attempts).toList();

@@ -57,7 +57,7 @@ public abstract class OwnConnections {
         }
     }
 
-    /** Connects, and blocks for it. Where Reactor would refuse that, it has subscribed before. */
+    /** Connects and blocks. Checks the thread itself, because {@code block()} does so only after subscribing. */
     public static <T> T connected(Mono<T> connecting) {
         // An event loop must not wait: it may be the one that has to connect.
         if (Schedulers.isInNonBlockingThread() || ThreadExecutorMap.currentExecutor() != null) {
@@ -67,7 +67,7 @@ public abstract class OwnConnections {
         return Objects.requireNonNull(connecting.block());
     }
 
-    /** As {@link Endpoint#closedOnCancel}, for a subscriber of the application. */
+    /** As {@link Endpoint#closedOnCancel}, but keeps the subscriber, which is application code, off the timer. */
     public static <T> Mono<T> forCaller(Consumer<? super T> closing, @Nullable Scheduler scheduler,
             Supplier<Mono<T>> opening) {
         return Endpoint.closedOnCancel(closing, scheduler,

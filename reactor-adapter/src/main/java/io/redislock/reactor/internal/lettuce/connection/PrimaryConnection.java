@@ -38,8 +38,8 @@ import reactor.core.publisher.Mono;
  *
  * <p>{@link ConnectionMonitor} decides when to try. What the old connection has not answered is sent again on the new
  * one, as Lettuce does after a reconnect. There is one {@link Outbox} for each of Lettuce's connections, and one
- * {@link Session} for each of their sockets. Both are exchanged under this object's monitor, and ended outside it,
- * because that runs the callbacks of commands.
+ * {@link Session} for each of their sockets. The session is exchanged while this object is locked, and ended after
+ * that, because ending it runs the callbacks of commands.
  */
 public final class PrimaryConnection implements RedisConnectionStateListener {
 
@@ -52,8 +52,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     private final Queue<StoreCommand<?>> parked = new ConcurrentLinkedQueue<>();
     /** Only where the client may drop commands. */
     private final @Nullable DroppedCommands dropped;
-    private volatile Outbox outbox = new Outbox(this, null);
-    private volatile Session session = new Session(outbox);
+    private volatile Session session = new Session(new Outbox(this, null));
     private volatile @Nullable Tracking tracking;
     /** Only a replacement helps: this server answers, but accepts no writes. */
     private volatile boolean refusing;
@@ -86,7 +85,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     private void switchTrackingOn() {
         Tracking present = tracking;
-        StatefulRedisConnection<String, String> connection = outbox.connection();
+        StatefulRedisConnection<String, String> connection = connection();
         if (present != null && connection != null) {
             present.connected(connection);
         }
@@ -109,13 +108,18 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     }
 
     public Outbox outbox() {
-        return outbox;
+        return session.outbox();
+    }
+
+    /** Lettuce's connection; {@code null} while there is none. */
+    public @Nullable StatefulRedisConnection<String, String> connection() {
+        return outbox().connection();
     }
 
     /** The session of the reply that is being read; {@code null} when its connection has been replaced. */
     @Nullable Session sessionOf(StoreCommand<?> replied) {
         Session present = session;
-        return present.includes(replied) ? present : null;
+        return replied.isIn(present.outbox()) ? present : null;
     }
 
     public Window window() {
@@ -132,7 +136,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     }
 
     private boolean isOpen() {
-        StatefulRedisConnection<String, String> present = outbox.connection();
+        StatefulRedisConnection<String, String> present = connection();
         return present != null && present.isOpen();
     }
 
@@ -155,7 +159,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     /** Why a command is not sent, as a clause. */
     String obstacle() {
         String reason = monitor.reason();
-        return outbox.isBlocked() ? LoopWatch.BLOCKED
+        return outbox().isBlocked() ? LoopWatch.BLOCKED
                 : reason != null ? reason : "the connection has a backlog of commands";
     }
 
@@ -165,18 +169,18 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         if (dropped != null) {
             dropped.add(command);
         }
-        outbox.add(command);
+        outbox().add(command);
         monitor.expectReply();
     }
 
     /** Without a connection, commands fail at once and begin the search themselves. */
     private boolean awaitsReplies() {
-        Outbox present = outbox;
+        Outbox present = outbox();
         return present.inFlight() > 0 && present.connection() != null && !isOver();
     }
 
     void blocked(Outbox stuck) {
-        if (stuck == outbox) {
+        if (stuck == outbox()) {
             monitor.eventLoopBlocked();
         }
     }
@@ -188,7 +192,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
             return;
         }
         synchronized (this) {
-            if (refusing || !command.isIn(outbox)) {
+            if (refusing || !command.isIn(outbox())) {
                 return;
             }
             found();
@@ -208,7 +212,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     private void park(StoreCommand<?> command, StoreCommand<?> again, boolean refused, String reason) {
         synchronized (this) {
-            if (command.isIn(outbox)) {
+            if (command.isIn(outbox())) {
                 parked.add(again);
                 refusing |= refused;
                 search(reason);
@@ -219,33 +223,31 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     }
 
     @Override
-    public void onRedisDisconnected(RedisChannelHandler<?, ?> connection) {
-        if (connection == outbox.connection()) { // else it was replaced
+    public void onRedisDisconnected(RedisChannelHandler<?, ?> handler) {
+        if (handler == connection()) { // else it was replaced
             Optional.ofNullable(tracking).ifPresent(Tracking::disconnected);
             search(NO_CONNECTION);
-            nextSession().end();
+            Session broken;
+            synchronized (this) {
+                broken = session;
+                session = new Session(broken.outbox());
+            }
+            broken.end();
         }
     }
 
     @Override
-    public void onRedisConnected(RedisChannelHandler<?, ?> connection, SocketAddress address) {
-        if (connection == outbox.connection()) {
+    public void onRedisConnected(RedisChannelHandler<?, ?> handler, SocketAddress address) {
+        if (handler == connection()) {
             serves();
         }
-    }
-
-    /** Returns the previous one, to be ended outside the monitor. */
-    private synchronized Session nextSession() {
-        Session previous = session;
-        session = new Session(outbox);
-        return previous;
     }
 
     // ---- the search for another connection ------------------------------------------------------------------------
 
     private void search(String reason) {
         if (!isOver()) {
-            monitor.search(reason, outbox.connection() == null ? Duration.ZERO : ConnectionMonitor.FIRST_PAUSE);
+            monitor.search(reason, connection() == null ? Duration.ZERO : ConnectionMonitor.FIRST_PAUSE);
         }
     }
 
@@ -262,7 +264,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
      * shut down either fails to connect, with errors in the log, or opens a connection that it does not close.
      */
     private boolean isOver() {
-        return closed || Endpoint.isClosed(outbox.connection());
+        return closed || Endpoint.isClosed(connection());
     }
 
     private synchronized void found() {
@@ -282,46 +284,41 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
      */
     public boolean replace(@Nullable StatefulRedisConnection<String, String> unwanted,
             StatefulRedisConnection<String, String> made) {
-        Outbox old;
-        Session previous;
+        Session old;
         synchronized (this) {
-            old = outbox;
-            if (isOver() || !monitor.succeeded() && old.connection() != null && old.connection() != unwanted) {
+            old = session;
+            if (isOver() || !monitor.succeeded() && connection() != null && connection() != unwanted) {
                 made.closeAsync();
                 return false;
             }
             made.addListener(this);
-            outbox = new Outbox(this, made);
-            previous = nextSession();
+            session = new Session(new Outbox(this, made));
         }
         serves();
         drop(old);
-        previous.end();
         return true;
     }
 
     /** What the connection has not answered is sent again. */
-    private void drop(Outbox old) {
-        StatefulRedisConnection<String, String> connection = old.connection();
+    private void drop(Session old) {
+        StatefulRedisConnection<String, String> connection = old.outbox().connection();
         if (connection != null) {
             connection.removeListener(this);
             AbruptClose.close(connection);
         }
-        old.giveUp();
+        old.outbox().giveUp();
+        old.end();
     }
 
     /** Another server has the keys of this one. What is unanswered goes there, and a later command connects again. */
     public void disconnect() {
-        Outbox old;
-        Session previous;
+        Session old;
         synchronized (this) {
             found();
-            old = outbox;
-            outbox = new Outbox(this, null);
-            previous = nextSession();
+            old = session;
+            session = new Session(new Outbox(this, null));
         }
         drop(old);
-        previous.end();
         sendParked();
     }
 
@@ -361,7 +358,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
             synchronized (this) {
                 closed = true;
                 monitor.endSearch();
-                last = outbox.connection();
+                last = connection();
             }
             session.end();
             Tracking told = tracking;

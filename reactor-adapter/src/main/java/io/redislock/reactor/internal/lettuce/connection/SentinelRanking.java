@@ -77,7 +77,7 @@ final class SentinelRanking {
     private List<RedisURI> rank(List<RedisURI> answered) {
         Map<RedisURI, Report> known = new HashMap<>(reports);
         List<RedisURI> ranked = new ArrayList<>(uri.getSentinels());
-        // Equals take turns, in case their ACL hides the epoch.
+        // Sentinels of equal rank take turns at the front, in case their ACL hides the epoch.
         Collections.rotate(ranked, -attempts.getAndIncrement());
         ranked.sort(Comparator.<RedisURI>comparingLong(sentinel -> known.getOrDefault(sentinel, UNKNOWN).epoch())
                 .thenComparing(answered::contains)

@@ -64,8 +64,8 @@ public final class Session implements Answer.Origin {
         ended.tryEmitEmpty();
     }
 
-    boolean includes(StoreCommand<?> command) {
-        return command.isIn(outbox);
+    Outbox outbox() {
+        return outbox;
     }
 
     /** Runs a task on the event loop of the socket, after the replies that are being read. */
@@ -86,14 +86,14 @@ public final class Session implements Answer.Origin {
                 : call.doOnNext(scriptsRun -> server().session().acquiring = Acquiring.PLAIN);
     }
 
-    /** Releases one. Now and then it takes the trials along, so that no release depends on an untried command. */
+    /** Releases one. Harmless trials are sent beside some releases, so that none relies on an untried command. */
     public Mono<Answer<OwnedReply>> release(Router router, String key, String value, Duration timeout) {
         ConditionalDelete known = delete;
         Mono<Answer<OwnedReply>> release = new StoreCall<>(router, known != null ? known.release(key, value)
                 : StoreRequest.script(LockScript.RELEASE, key, value), OwnedReply::parse, timeout);
         return !areTrialsDue() ? release : Mono.deferContextual(caller -> {
             if (areTrialsDue()) {
-                trialPause.failed(); // unless a trial shows otherwise
+                trialPause.failed(); // begins the pause, which a successful trial ends
                 candidates.forEach(candidate -> tryOut(candidate, key, timeout, caller));
             }
             return release;
@@ -117,8 +117,8 @@ public final class Session implements Answer.Origin {
                 });
     }
 
-    /** A command is replaced by another after this error. If the error would come again, scripts take over. */
-    void reworded(StoreCommand<?> refused, RedisError error) {
+    /** The server has rejected a command that has a substitute. If it would do so again, scripts take over. */
+    void rejected(StoreCommand<?> refused, RedisError error) {
         if (refused.getType() == CommandType.SET && error == RedisError.UNSUPPORTED) {
             acquiring = Acquiring.SCRIPT;
         } else if (refused.getType() instanceof ConditionalDelete && error.rulesOutCommand()) {
@@ -142,9 +142,10 @@ public final class Session implements Answer.Origin {
                 } else if (replied.getOutput().hasError()) {
                     String error = replied.getOutput().getError();
                     if (RedisError.of(error).isRefusal()) {
+                        // Starts the search for the primary. A copy would run in another session, so it is withdrawn.
                         StoreCommand<R> noCopy = request.command(this);
                         noCopy.withdraw();
-                        server().refused(replied, noCopy, error); // starts the search for the primary
+                        server().refused(replied, noCopy, error);
                     }
                     outcome.tryEmitError(new RedisCommandExecutionException(error));
                 } else {

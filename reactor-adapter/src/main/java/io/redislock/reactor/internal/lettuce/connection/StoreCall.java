@@ -16,7 +16,6 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
-import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -103,10 +102,6 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
         private static final AtomicIntegerFieldUpdater<Exchange> PHASE =
                 AtomicIntegerFieldUpdater.newUpdater(Exchange.class, "phase");
 
-        @SuppressWarnings("rawtypes")
-        private static final AtomicReferenceFieldUpdater<Exchange, Aftermath> AFTERMATH =
-                AtomicReferenceFieldUpdater.newUpdater(Exchange.class, Aftermath.class, "aftermath");
-
         private final StoreCall<R, T> call;
         /** Cleared after its signal or a cancel, because Lettuce may keep a withdrawn command until it reconnects. */
         private @Nullable CoreSubscriber<? super Answer<T>> actual;
@@ -115,7 +110,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
         private volatile @Nullable StoreCommand<R> command;
         /** Whether an earlier command of this call may have run, whatever the answer to the last one. */
         private volatile boolean earlierMayHaveRun;
-        private volatile @Nullable Aftermath<T> aftermath;
+        private @Nullable Aftermath<T> aftermath;
         /** What the server has answered before the command was sent again. */
         private volatile @Nullable String lastError;
 
@@ -216,7 +211,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             StoreCommand<R> reworded = call.request.reworded(replied, error, this);
             PrimaryConnection from = PrimaryConnection.of(replied);
             if (reworded != null) {
-                from.session().reworded(replied, kind);
+                from.session().rejected(replied, kind);
                 return sendsAgain(reworded.like(replied), resent, from::send);
             }
             lastError = Objects.requireNonNullElse(replied.askingRefusal(), error);
@@ -348,13 +343,11 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
         }
 
         /** Created by what comes first: the timeout, the client's own timeout, or the end of the command. */
-        private Aftermath<T> aftermath() {
-            Aftermath<T> existing = aftermath;
-            if (existing != null) {
-                return existing;
+        private synchronized Aftermath<T> aftermath() {
+            if (aftermath == null) {
+                aftermath = new Aftermath<>();
             }
-            AFTERMATH.compareAndSet(this, null, new Aftermath<T>());
-            return aftermath();
+            return aftermath;
         }
     }
 }

@@ -31,7 +31,7 @@ import reactor.core.publisher.Mono;
  */
 public final class PubSub {
 
-    /** A subscriber that fails sooner has not shown that the cause of the last failure is over. */
+    /** The pauses between subscribers keep growing until one has worked for this long. */
     private static final Duration STABLE = Duration.ofSeconds(3);
 
     private static final Log LOG = Log.of(PubSub.class);
@@ -107,7 +107,7 @@ public final class PubSub {
         log("Pub/Sub");
     }
 
-    /** A connection that has worked is normally back at once, which is not worth a line. */
+    /** A connection that has worked is normally back at once, so its loss is not logged. */
     private void failed(Throwable failure) {
         boolean hadWorked = subscriptions != null;
         subscriptions = null;

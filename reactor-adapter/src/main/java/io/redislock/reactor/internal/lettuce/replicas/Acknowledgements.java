@@ -33,7 +33,7 @@ import reactor.util.Loggers;
  */
 final class Acknowledgements {
 
-    /** Short, so that the count is known by the time a write fails. */
+    /** Short, so that the error of a write that times out can say how many replicas have it. */
     private static final Duration FIRST_WAIT = Duration.ofMillis(50);
     /** Doubles from here: up to Redis 7.0 each WAIT aims at a newer offset, so one must outlast the replicas' lag. */
     private static final Duration SECOND_WAIT = Duration.ofSeconds(1);
@@ -54,7 +54,7 @@ final class Acknowledgements {
     private boolean running;
     private boolean closed;
 
-    /** What a write is told if its time is up now. */
+    /** The error message for a write that times out now. */
     private volatile String shortfall;
     private volatile boolean withoutReplica;
 
@@ -85,7 +85,8 @@ final class Acknowledgements {
 
     private synchronized boolean enqueue(Write write, Duration timeout) {
         if (!closed) {
-            timeouts.set(write, Duration.ofSeconds(timeout.toSeconds() + 1), timeout); // few kinds keep it fast
+            // Deadlines has a queue for each duration, so similar timeouts share that of the next whole second.
+            timeouts.set(write, Duration.ofSeconds(timeout.toSeconds() + 1), timeout);
             waiting.add(write);
         }
         return !closed;
@@ -108,12 +109,13 @@ final class Acknowledgements {
             return;
         }
         Predicate<String> isOnTheServer = key -> connections.to(key) == session.server();
-        String lock = batch.get(failures / 2 % batch.size()).key; // each gets a try with both kinds of marker
+        // Retries name the marker after each lock in turn, twice: in its slot, and after a redirect in any slot.
+        String lock = batch.get(failures / 2 % batch.size()).key;
         Marker marker = redirected ? Marker.inAnySlot(lock, isOnTheServer) : Marker.beside(lock, isOnTheServer);
         Mono<Void> marked = Mono.defer(() -> marker.setIn(session))
                 .onErrorMap(RedisCommandExecutionException.class, error -> markerRefused(error, redirected));
         Mono.defer(this::connected)
-                // The reason may be a demotion, which the marker reveals.
+                // Connecting also fails if the server is a replica by now. Setting the marker then reveals that.
                 .onErrorResume(failure -> isAnyWaiting(batch), failure -> marked.then(Mono.error(failure)))
                 .flatMap(second -> marked.then(second.deleteAndAwait(marker, FIRST_WAIT))
                         .flatMap(count -> awaitRest(second, batch, count, SECOND_WAIT)))
