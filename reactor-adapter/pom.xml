@@ -249,6 +249,48 @@
 
   <profiles>
     <profile>
+      <!-- The reference of the Kotlin API, as the folder "kotlin" of the Javadoc jar. -->
+      <id>release</id>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.jetbrains.dokka</groupId>
+            <artifactId>dokka-maven-plugin</artifactId>
+            <version>2.2.0</version>
+            <executions>
+              <execution>
+                <phase>prepare-package</phase>
+                <goals>
+                  <goal>dokka</goal>
+                </goals>
+                <configuration>
+                  <sourceDirectories>
+                    <dir>${project.basedir}/src/main/kotlin</dir>
+                  </sourceDirectories>
+                  <outputDir>${project.build.directory}/apidocs/kotlin</outputDir>
+                  <!-- Otherwise the pages would depend on which other sites answer during the build. -->
+                  <offlineMode>true</offlineMode>
+                  <failOnWarning>true</failOnWarning>
+                  <perPackageOptions>
+                    <packageOptions>
+                      <matchingRegex>.*\.internal(\..*)?</matchingRegex>
+                      <suppress>true</suppress>
+                    </packageOptions>
+                  </perPackageOptions>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <artifactId>maven-javadoc-plugin</artifactId>
+            <configuration>
+              <bottom><![CDATA[<a href="{@docRoot}/kotlin/index.html">Kotlin extensions</a>]]></bottom>
+            </configuration>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
       <id>check-server</id>
       <build>
         <plugins>
