@@ -13,15 +13,29 @@ public final class LockLostException extends RedisLockException {
     private static final long serialVersionUID = 1L;
 
     private final LockLoss reason;
+    private final boolean revoked;
 
     /**
      * @param key the key as the caller gave it
      * @param reason why the lock was lost
      */
     public LockLostException(String key, LockLoss reason) {
-        super(key, "The lock " + WireText.shown(key) + " was lost while work ran under it: " + describe(reason), null,
-                true);
+        this(key, reason, false, describe(reason) + (reason == LockLoss.MAX_HOLD_REACHED ? ", or was revoked" : ""));
+    }
+
+    /**
+     * @param key the key as the caller gave it
+     * @param reason why the lock was lost
+     * @param revoked whether a revocation was the cause
+     */
+    public LockLostException(String key, LockLoss reason, boolean revoked) {
+        this(key, reason, revoked, revoked ? "it was revoked" : describe(reason));
+    }
+
+    private LockLostException(String key, LockLoss reason, boolean revoked, String cause) {
+        super(key, "The lock " + WireText.shown(key) + " was lost while work ran under it: " + cause, null, true);
         this.reason = reason;
+        this.revoked = revoked;
     }
 
     /** {@return why the lock was lost} */
@@ -29,12 +43,17 @@ public final class LockLostException extends RedisLockException {
         return reason;
     }
 
+    /** {@return whether the lock was revoked} The reason is then {@link LockLoss#MAX_HOLD_REACHED}. */
+    public boolean isRevoked() {
+        return revoked;
+    }
+
     private static String describe(LockLoss reason) {
         return reason + switch (reason) {
             case EXPIRED -> ", its deadline passed without an extension";
             case DELETED -> ", its key was gone before its time; another owner may have been at work at the same time";
             case TAKEN_OVER -> ", its key is another owner's, who may have been at work at the same time";
-            case MAX_HOLD_REACHED -> ", it was held for as long as autoRenew allows, or was revoked";
+            case MAX_HOLD_REACHED -> ", it was held for as long as autoRenew allows";
             case CLOSED -> ", the locks were closed";
         };
     }

@@ -141,6 +141,11 @@ final class LockHandle implements Grant {
         return hasLeft() ? Optional.empty() : held.loss();
     }
 
+    @Override
+    public boolean isRevoked() {
+        return !hasLeft() && held.isRevoked();
+    }
+
     /** While the signals are subscribed to, their subscriber refers to this handle. */
     private <T> Mono<T> keepReachable(Mono<T> signals) {
         return signals.doFinally(end -> Reference.reachabilityFence(this));

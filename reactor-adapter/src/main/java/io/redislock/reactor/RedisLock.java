@@ -142,4 +142,12 @@ public interface RedisLock {
         lost().subscribe(replayed::set).dispose();
         return Optional.ofNullable(replayed.get());
     }
+
+    /**
+     * {@return whether the lock was lost to {@link ReactiveRedisLocks#revoke}} Its {@link #loss()} is then
+     * {@link LockLoss#MAX_HOLD_REACHED}. Decorators should delegate: the default method returns false.
+     */
+    default boolean isRevoked() {
+        return false;
+    }
 }

@@ -143,7 +143,7 @@ private suspend fun <T> whileHeld(
                         watch.completeExceptionally(failure)
                     }
                 }
-                watching.add(lock.lost().subscribe({ end(LockLostException(lock.key(), it)) }, ::end))
+                watching.add(lock.lost().subscribe({ end(LockLostException(lock.key(), it, lock.isRevoked)) }, ::end))
                 watching.add(otherLosses.subscribe(::end, ::end))
                 ensureActive()
                 lock.requireHeld()
@@ -159,7 +159,7 @@ private suspend fun <T> whileHeld(
 @JvmSynthetic
 internal fun RedisLock.requireHeld() {
     if (!isAcquired) {
-        throw LockLostException(key(), loss().orElse(null) ?: LockLoss.EXPIRED)
+        throw LockLostException(key(), loss().orElse(null) ?: LockLoss.EXPIRED, isRevoked)
     }
 }
 

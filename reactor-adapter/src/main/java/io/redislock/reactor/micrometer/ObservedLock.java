@@ -25,7 +25,7 @@ record ObservedLock(RedisLock lock, LockObservation lease) implements RedisLock,
     }
 
     private void ended() {
-        lock.loss().ifPresentOrElse(loss -> lease.end("lost", new LockLostException(lock.key(), loss)),
+        lock.loss().ifPresentOrElse(loss -> lease.end("lost", new LockLostException(key(), loss, isRevoked())),
                 () -> lease.end("released", null));
     }
 
@@ -72,6 +72,11 @@ record ObservedLock(RedisLock lock, LockObservation lease) implements RedisLock,
     @Override
     public Optional<LockLoss> loss() {
         return lock.loss();
+    }
+
+    @Override
+    public boolean isRevoked() {
+        return lock.isRevoked();
     }
 
     @Override

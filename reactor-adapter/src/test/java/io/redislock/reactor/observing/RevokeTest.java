@@ -65,6 +65,17 @@ class RevokeTest {
     }
 
     @Test
+    void maximumHoldIsNotReportedAsARevocation() {
+        CompletableFuture<?> call = locks.withLock("k", locks.defaults().autoRenew(LEASE.plus(LEASE)),
+                lock -> Mono.never()).toFuture();
+
+        virtual.pass(LEASE.multipliedBy(3));
+
+        assertThat(call).failsWithin(Await.PATIENCE).withThrowableThat().havingCause()
+                .withMessageContaining("MAX_HOLD_REACHED").withMessageNotContaining("revoked");
+    }
+
+    @Test
     void handleIsLostAndCanNeitherExtendNorFreeTheKey() {
         RedisLock lock = locks.acquire("k", locks.defaults().aroundWork()).block();
 
@@ -233,6 +244,11 @@ class RevokeTest {
     }
 
     private static void assertLost(CompletableFuture<?> call) {
-        assertThat(call).failsWithin(Await.PATIENCE).withThrowableThat().withCauseInstanceOf(LockLostException.class);
+        assertThat(call).failsWithin(Await.PATIENCE).withThrowableThat().havingCause()
+                .withMessageEndingWith(": it was revoked")
+                .isInstanceOfSatisfying(LockLostException.class, lost -> {
+                    assertThat(lost.isRevoked()).isTrue();
+                    assertThat(lost.reason()).isEqualTo(LockLoss.MAX_HOLD_REACHED);
+                });
     }
 }

@@ -56,7 +56,8 @@ final class LockProblems implements WebExceptionHandler {
         }
         if (failure instanceof LockLostException lost) {
             ProblemDetail problem = problem(HttpStatus.INTERNAL_SERVER_ERROR, "lost",
-                    "The lock was lost while the work ran. Find out what was done before you try again.");
+                    "The lock was " + (lost.isRevoked() ? "revoked" : "lost")
+                            + " while the work ran. Find out what was done before you try again.");
             problem.setProperty("reason", lost.reason());
             return answer(exchange, problem);
         }

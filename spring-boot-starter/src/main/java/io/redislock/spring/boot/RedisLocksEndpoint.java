@@ -8,6 +8,7 @@ import io.redislock.LockInfo;
 import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import org.jspecify.annotations.Nullable;
+import org.springframework.aot.hint.annotation.RegisterReflectionForBinding;
 import org.springframework.boot.actuate.endpoint.annotation.Endpoint;
 import org.springframework.boot.actuate.endpoint.annotation.ReadOperation;
 import org.springframework.boot.actuate.endpoint.annotation.Selector;
@@ -18,6 +19,7 @@ import reactor.core.publisher.Mono;
  * value, because that releases the lock.
  */
 @Endpoint(id = "redislocks")
+@RegisterReflectionForBinding(RedisLocksEndpoint.InUse.class)
 final class RedisLocksEndpoint {
 
     /**
@@ -43,7 +45,15 @@ final class RedisLocksEndpoint {
         this.locks = locks;
     }
 
+    /**
+     * @param key a query parameter, because Spring Security rejects some characters in a path. Spring Boot 3 knows an
+     *         optional one only by Spring's own annotation.
+     */
     @ReadOperation
+    Mono<?> inUse(@org.springframework.lang.Nullable String key) {
+        return key == null ? Mono.just(inUse()) : key(key);
+    }
+
     InUse inUse() {
         return new InUse(locks.holds(), locks.inUse().waiting());
     }

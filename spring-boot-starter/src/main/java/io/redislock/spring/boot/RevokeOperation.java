@@ -1,8 +1,14 @@
 package io.redislock.spring.boot;
 
 import java.security.Principal;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Optional;
+import java.util.stream.Stream;
 
+import io.redislock.LocalHold;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import org.apache.commons.logging.Log;
@@ -19,6 +25,8 @@ import reactor.core.publisher.Mono;
 final class RevokeOperation {
 
     private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
+    /** The holders are only a hint, so an outage must not delay the answer for long. */
+    private static final Duration PATIENCE = Duration.ofSeconds(1);
 
     private final ReactiveRedisLocks locks;
 
@@ -27,16 +35,46 @@ final class RevokeOperation {
     }
 
     @DeleteOperation
-    Mono<Map<String, Boolean>> revoke(SecurityContext security,
+    Mono<Map<String, Object>> revokeByPath(SecurityContext security,
             @Selector(match = Selector.Match.ALL_REMAINING) String... path) {
-        String key = String.join("/", path);
+        return revoke(security, String.join("/", path));
+    }
+
+    @DeleteOperation
+    Mono<Map<String, Object>> revoke(SecurityContext security, String key) {
         Principal user = security.getPrincipal();
         LOG.warn("Revoking the lock " + WireText.shown(key) + " was requested through Actuator by "
                 + (user == null ? "an anonymous user" : WireText.shown(String.valueOf(user.getName()))));
+        // Read first: a lease that is left to expire is no longer listed.
+        Optional<Duration> lease = holds(key).map(LocalHold::remaining).max(Comparator.naturalOrder());
         try {
-            return locks.revoke(key).map(revoked -> Map.of("revoked", revoked));
+            return locks.revoke(key).flatMap(revoked -> revoked ? Mono.just(revoked(key, lease)) : notHeldHere(key));
         } catch (IllegalArgumentException badKey) {
             throw new InvalidEndpointRequestException("Not the key of a lock", "Not the key of a lock", badKey);
         }
+    }
+
+    /** Asks nothing of Redis. While the release waits for something, the lease is renewed and its end unknown. */
+    private Map<String, Object> revoked(String key, Optional<Duration> lease) {
+        return holds(key).filter(LocalHold::revoked).map(LocalHold::waitsFor).max(Comparator.naturalOrder())
+                .filter(stage -> stage != LocalHold.Stage.WORK)
+                .map(stage -> answer(true, "waitsFor", stage))
+                .or(() -> lease.map(remaining -> answer(true, "freeIn", remaining)))
+                .orElse(Map.of("revoked", true));
+    }
+
+    private Mono<Map<String, Object>> notHeldHere(String key) {
+        return locks.inspect(key).map(info -> answer(false, "holders", info.holders()))
+                .timeout(PATIENCE).onErrorReturn(Map.of("revoked", false));
+    }
+
+    private Stream<LocalHold> holds(String key) {
+        return locks.holds().stream().filter(held -> held.key().equals(key));
+    }
+
+    private static Map<String, Object> answer(boolean revoked, String field, Object value) {
+        Map<String, Object> inOrder = new LinkedHashMap<>(Map.of("revoked", revoked));
+        inOrder.put(field, value);
+        return inOrder;
     }
 }

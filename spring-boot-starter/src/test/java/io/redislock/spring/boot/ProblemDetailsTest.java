@@ -49,6 +49,7 @@ class ProblemDetailsTest {
             "busy", new LockNotAcquiredException("order:1", 1, Duration.ZERO, Duration.ofSeconds(6), null),
             "unavailable", new LockUnavailableException("order:1", "Redis did not answer", null, false),
             "lost", new LockLostException("order:1", LockLoss.EXPIRED),
+            "revoked", new LockLostException("order:1", LockLoss.MAX_HOLD_REACHED, true),
             "retried", Exceptions.retryExhausted("Retries exhausted: 3/3",
                     new LockNotAcquiredException("order:1", 1, Duration.ZERO, null, null)),
             "other", new IllegalStateException("not about a lock"));
@@ -100,6 +101,15 @@ class ProblemDetailsTest {
         assertThat(answer.headers().firstValue("Retry-After")).isEmpty();
         assertThat(JsonPath.<String>read(answer.body(), "$.type")).isEqualTo("urn:redislock:lost");
         assertThat(JsonPath.<String>read(answer.body(), "$.reason")).isEqualTo("EXPIRED");
+    }
+
+    @Test
+    void aRevokedLockDiffersOnlyInItsDetail() throws Exception {
+        String answer = get(application, "/controller/revoked").body();
+
+        assertThat(JsonPath.<String>read(answer, "$.detail")).startsWith("The lock was revoked");
+        assertThat(JsonPath.<String>read(answer, "$.type")).isEqualTo("urn:redislock:lost");
+        assertThat(JsonPath.<String>read(answer, "$.reason")).isEqualTo("MAX_HOLD_REACHED");
     }
 
     @Test

@@ -8,16 +8,20 @@ import io.redislock.LockLostException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.ConfigurableApplicationContext;
@@ -27,7 +31,7 @@ import org.springframework.web.util.UriUtils;
 @ExtendWith(OutputCaptureExtension.class)
 class RunbookTest extends TransactionFixture {
 
-    private static final String PATH = "/actuator/redislocks/";
+    private static final String PATH = "/actuator/redislocks";
     private static final HttpClient HTTP = HttpClient.newHttpClient();
 
     @Test
@@ -46,7 +50,8 @@ class RunbookTest extends TransactionFixture {
             assertThat(read(holder, "GET", "$.held.waitsFor")).isEqualTo("COMMIT");
             assertThat(send(waiter, "DELETE").statusCode()).as("not enabled").isIn(404, 405);
             assertThat(read(observer, "DELETE", "$.revoked")).isEqualTo(false);
-            assertThat(read(holder, "DELETE", "$.revoked")).isEqualTo(true);
+            Await.until("it names the holder", () -> send(observer, "DELETE").body().contains("\"bank-1\""));
+            assertThat(send(holder, "DELETE").body()).isEqualTo("{\"revoked\":true,\"waitsFor\":\"COMMIT\"}");
 
             assertThat(stuck).failsWithin(Await.PATIENCE).withThrowableThat()
                     .withCauseInstanceOf(LockLostException.class).withMessageNotContaining("bank-1");
@@ -71,6 +76,7 @@ class RunbookTest extends TransactionFixture {
 
             locks.revoke(KEY).block();
 
+            assertThat(locks.holds()).extracting(LocalHold::waitsFor).containsExactly(LocalHold.Stage.ROLLBACK);
             steps.awaitStart("rollback");
             assertThat(locks.holds()).extracting(LocalHold::waitsFor).containsExactly(LocalHold.Stage.ROLLBACK);
             assertHeldDuring("rollback", context);
@@ -79,16 +85,36 @@ class RunbookTest extends TransactionFixture {
         });
     }
 
-    @Test
-    void percentEncodedKeyIsRevoked() {
+    @ParameterizedTest
+    @ValueSource(strings = {"/", "?key="})
+    void percentEncodedKeyIsShownAndRevoked(String form) {
         try (ConfigurableApplicationContext holder = instance("redislock.revoke-endpoint=true")) {
-            for (String key : List.of("a b", "a;b?c#d", "a.json", "a%41", "100%", "/a", "a/", "https://a/b")) {
+            for (String key : List.of("a b", "a;b?c#d", "a.json", "a%41", "100%", "/a", "a/", "https://a/b", "a,b+&")) {
                 RedisLock lock = holder.getBean(ReactiveRedisLocks.class).acquire(key).block();
+                String encoded = form + UriUtils.encode(key, StandardCharsets.UTF_8);
 
-                send(holder, "DELETE", UriUtils.encode(key, StandardCharsets.UTF_8));
+                assertThat(JsonPath.<String>read(send(holder, "GET", encoded).body(), "$.held.key")).isEqualTo(key);
+                String answer = send(holder, "DELETE", encoded).body();
 
-                assertThat(lock.isAcquired()).as(key).isFalse();
+                assertThat(lock.isRevoked()).as(key).isTrue();
+                assertThat(Duration.parse(JsonPath.read(answer, "$.freeIn")))
+                        .isBetween(Duration.ofMinutes(5), Duration.ofMinutes(10));
             }
+            assertThat(send(holder, "DELETE", form).statusCode()).as("no key").isEqualTo(400);
+        }
+    }
+
+    @Test
+    void revokingWorksDuringAnOutage() {
+        try (EmbeddedRedis redis = EmbeddedRedis.start(); ConfigurableApplicationContext holder =
+                instance("redislock.revoke-endpoint=true", "spring.data.redis.url=" + redis.uri(),
+                        "redislock.command-timeout=3s")) {
+            RedisLock lock = holder.getBean(ReactiveRedisLocks.class).acquire(KEY).block();
+            redis.kill();
+
+            assertThat(send(holder, "DELETE", "/other").body()).isEqualTo("{\"revoked\":false}");
+            assertThat(read(holder, "DELETE", "$.freeIn")).asString().startsWith("PT");
+            assertThat(lock.isRevoked()).isTrue();
         }
     }
 
@@ -106,11 +132,11 @@ class RunbookTest extends TransactionFixture {
     }
 
     private static HttpResponse<String> send(ConfigurableApplicationContext to, String method) {
-        return send(to, method, KEY);
+        return send(to, method, "/" + KEY);
     }
 
-    private static HttpResponse<String> send(ConfigurableApplicationContext to, String method, String key) {
-        URI uri = URI.create("http://127.0.0.1:" + to.getEnvironment().getProperty("local.server.port") + PATH + key);
+    private static HttpResponse<String> send(ConfigurableApplicationContext to, String method, String rest) {
+        URI uri = URI.create("http://127.0.0.1:" + to.getEnvironment().getProperty("local.server.port") + PATH + rest);
         return HTTP.sendAsync(HttpRequest.newBuilder(uri).method(method, HttpRequest.BodyPublishers.noBody()).build(),
                 HttpResponse.BodyHandlers.ofString()).join();
     }

@@ -115,6 +115,11 @@ final class CompositeLock implements RedisLock, WorkContext {
         return lostPart().flatMap(RedisLock::loss);
     }
 
+    @Override
+    public boolean isRevoked() {
+        return lostPart().filter(RedisLock::isRevoked).isPresent();
+    }
+
     private Optional<RedisLock> lostPart() {
         for (RedisLock part : parts) {
             if (part.loss().isPresent()) {

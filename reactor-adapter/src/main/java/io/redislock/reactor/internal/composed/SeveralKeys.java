@@ -246,7 +246,7 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
         private void lost(@Nullable LockLoss reason) {
             ifCounted(steps -> {
                 if (reason == LockLoss.MAX_HOLD_REACHED) { // a revocation, because the hold has not begun
-                    giveUp(Mono.error(() -> new LockLostException(keys.get(index), reason)), steps);
+                    giveUp(Mono.error(() -> new LockLostException(keys.get(index), reason, true)), steps);
                 } else if (budget.left().isZero()) {
                     giveUp(Mono.error(() -> Unavailable.unavailable(LockKey.of("", keys.get(index)),
                             "it was lost before all keys were acquired, and the wait is over", false)), steps);

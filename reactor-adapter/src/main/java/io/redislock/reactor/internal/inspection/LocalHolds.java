@@ -59,9 +59,15 @@ public final class LocalHolds {
     }
 
     private static LocalHold describe(HeldLease held) {
-        LocalHold.Stage stage = held.holders().activities().stream().map(Activity::stage)
+        LocalHold.Stage stage = held.holders().activities().stream().map(activity -> stage(activity, held))
                 .max(Comparator.naturalOrder()).orElse(LocalHold.Stage.WORK);
         OptionalLong token = held.options().isFenced() ? OptionalLong.of(held.fencingToken()) : OptionalLong.empty();
         return new LocalHold(held.key(), held.heldFor(), held.time().remaining(), token, stage, held.isRevoked());
+    }
+
+    /** The cancel follows a revocation on another thread, and the answer to an operator must not depend on that. */
+    private static LocalHold.Stage stage(Activity activity, HeldLease held) {
+        LocalHold.Stage now = activity.stage();
+        return now == LocalHold.Stage.WORK && held.isRevoked() ? activity.stageOnceStopped() : now;
     }
 }

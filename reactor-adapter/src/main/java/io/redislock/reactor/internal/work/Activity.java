@@ -10,6 +10,10 @@ public interface Activity {
     boolean isStopped();
 
     default LocalHold.Stage stage() {
-        return isStopped() ? LocalHold.Stage.CANCELLED_FUNCTION : LocalHold.Stage.WORK;
+        return isStopped() ? stageOnceStopped() : LocalHold.Stage.WORK;
+    }
+
+    default LocalHold.Stage stageOnceStopped() {
+        return LocalHold.Stage.CANCELLED_FUNCTION;
     }
 }

@@ -70,7 +70,7 @@ public final class GuardedWork {
      * which may find that the key was gone or another owner's before its time.
      */
     public static @Nullable LockLostException lossOf(RedisLock lock) {
-        return lock.loss().map(loss -> new LockLostException(lock.key(), loss)).orElse(null);
+        return lock.loss().map(loss -> new LockLostException(lock.key(), loss, lock.isRevoked())).orElse(null);
     }
 
     /** Logs an error that has no caller left to go to. */

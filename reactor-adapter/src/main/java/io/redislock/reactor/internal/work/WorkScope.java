@@ -258,7 +258,8 @@ public final class WorkScope {
         for (WorkScope scope = outer; scope != null; scope = scope.outer) {
             RedisLock enclosing = scope.lock;
             if (enclosing != null) {
-                losses = losses.mergeWith(enclosing.lost().map(loss -> new LockLostException(enclosing.key(), loss)));
+                losses = losses.mergeWith(enclosing.lost()
+                        .map(loss -> new LockLostException(enclosing.key(), loss, enclosing.isRevoked())));
             }
         }
         return losses;

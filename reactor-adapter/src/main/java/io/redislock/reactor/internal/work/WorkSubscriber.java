@@ -78,7 +78,8 @@ final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
         callWork(() -> {
             scope.useGrants();
             // Before the work is called: a subscriber in the work would come first, and could delay the loss.
-            acquired.lost().subscribe(loss -> lost(new LockLostException(held().key(), loss)), this::lost);
+            acquired.lost().subscribe(loss -> lost(new LockLostException(held().key(), loss, held().isRevoked())),
+                    this::lost);
             Flux.<T>defer(() -> called(acquired)).contextWrite(scope::within).subscribe(this);
         });
     }

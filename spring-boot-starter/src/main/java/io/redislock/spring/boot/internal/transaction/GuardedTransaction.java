@@ -124,6 +124,11 @@ final class GuardedTransaction implements Activity {
         return deadline.stage();
     }
 
+    @Override
+    public LocalHold.Stage stageOnceStopped() {
+        return LocalHold.Stage.ROLLBACK;
+    }
+
     private boolean isCancelled() {
         return body.isCancelled();
     }
