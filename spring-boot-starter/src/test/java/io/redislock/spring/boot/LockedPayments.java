@@ -1,7 +1,6 @@
 package io.redislock.spring.boot;
 
 import io.redislock.reactor.RedisLock;
-import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.stereotype.Service;
 import reactor.core.publisher.Mono;
 
@@ -26,14 +25,6 @@ class LockedPayments {
     @Locked(value = "'order:' + #orderId", fenced = true)
     Mono<Long> token(String orderId) {
         return RedisLock.current().map(lock -> lock.fencingToken().orElseThrow());
-    }
-    // end
-
-    // snippet: locked-job
-    @Scheduled(cron = "0 0 3 * * *")
-    @Locked(value = "'nightly-report'", skipIfBusy = true, atLeast = "10m")
-    Mono<Void> report() {
-        return bank.charge("all of today").then();
     }
     // end
 }

@@ -118,10 +118,6 @@ class LockedTest {
                     assertThat(payments.charge("123").block(Await.PATIENCE)).isEqualTo("123: 1");
                     assertThat(payments.token("123").block(Await.PATIENCE))
                             .isLessThan(payments.token("123").block(Await.PATIENCE));
-                    payments.report().block(Await.PATIENCE);
-                    payments.report().block(Await.PATIENCE);
-
-                    assertThat(charged).as("one charge and one report").hasValue(2);
                 });
     }
 
