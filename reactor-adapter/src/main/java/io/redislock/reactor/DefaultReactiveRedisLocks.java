@@ -9,8 +9,8 @@ import io.redislock.internal.lease.Expiry;
 import io.redislock.internal.lease.LeaseClock;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
-import io.redislock.internal.protocol.OwnerValue;
 import io.redislock.internal.protocol.Sharing;
+import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.flight.Flights;
 import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.holding.Closing;
@@ -102,7 +102,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
 
     @Override
     public Mono<Boolean> take(String key, String value, Duration expiry) {
-        return lowLevel.take(lockKey(key), OwnerValue.require(value), Expiry.onTheWire("expiry", expiry));
+        return lowLevel.take(lockKey(key), WireText.requireValue("value", value), Expiry.onTheWire("expiry", expiry));
     }
 
     /** Releases in the background what {@link #take} took for a caller that was cancelled. */
@@ -112,12 +112,12 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
 
     @Override
     public Mono<Boolean> release(String key, String value) {
-        return lowLevel.release(lockKey(key), OwnerValue.require(value));
+        return lowLevel.release(lockKey(key), WireText.requireValue("value", value));
     }
 
     @Override
     public Mono<Boolean> extend(String key, String value, Duration expiry) {
-        return lowLevel.extend(lockKey(key), OwnerValue.require(value), Expiry.onTheWire("expiry", expiry));
+        return lowLevel.extend(lockKey(key), WireText.requireValue("value", value), Expiry.onTheWire("expiry", expiry));
     }
 
     @Override

@@ -228,7 +228,8 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ClientSource.Fol
         all.forEach(OwnConnections::requireAutoReconnect);
         return Mono.fromCallable(LocksBuilder::tokens).subscribeOn(LibraryThreads.connecting()).flatMap(tokens -> {
             LockStore store = new QuorumLockStore(all.stream().<LockStore>map(
-                    own -> new LettuceLockStore(own.connectingLater(new TokenRedraw(tokens)::opened))).toList());
+                    own -> new LettuceLockStore(own.connectingLater(new TokenRedraw(tokens)::opened))).toList(),
+                    Time.SYSTEM);
             ReactiveRedisLocks made = locks(store, tokens, all.get(0));
             Duration timeout = Collections.max(List.of(CONNECTING, defaults.commandTimeout()));
             LockKey unused = LockKey.of(keyPrefix, OwnConnection.UNUSED_KEY);

@@ -1,7 +1,5 @@
 package io.redislock.internal.protocol;
 
-import org.jspecify.annotations.Nullable;
-
 /** The validated key of a fenced write, and its companions. */
 public final class DestinationKey {
 
@@ -38,16 +36,6 @@ public final class DestinationKey {
     /** The companion that exists when this is the key of a fenced lock, used as a destination by mistake. */
     public String companionOfALock() {
         return key.companion();
-    }
-
-    @Override
-    public boolean equals(@Nullable Object other) {
-        return other instanceof DestinationKey that && key.equals(that.key);
-    }
-
-    @Override
-    public int hashCode() {
-        return key.hashCode();
     }
 
     @Override

@@ -2,6 +2,7 @@ package io.redislock.internal.protocol;
 
 import java.nio.charset.StandardCharsets;
 import java.security.SecureRandom;
+import java.util.HexFormat;
 import java.util.concurrent.atomic.AtomicLong;
 
 /**
@@ -64,11 +65,6 @@ public final class OwnerTokens {
     private byte[] draw() {
         byte[] bytes = new byte[RANDOM_BYTES];
         random.nextBytes(bytes);
-        byte[] digits = new byte[2 * RANDOM_BYTES];
-        for (int i = 0; i < RANDOM_BYTES; i++) {
-            digits[2 * i] = HEX[(bytes[i] >> 4) & 0xf];
-            digits[2 * i + 1] = HEX[bytes[i] & 0xf];
-        }
-        return digits;
+        return HexFormat.of().formatHex(bytes).getBytes(StandardCharsets.US_ASCII);
     }
 }

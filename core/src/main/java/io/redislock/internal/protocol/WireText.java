@@ -23,18 +23,16 @@ public final class WireText {
      * @return the same text
      */
     public static String requireEncodableOrEmpty(String argument, String text) {
-        if (!Objects.requireNonNull(text, argument).isEmpty()) {
-            requireValue(argument, text);
-        }
-        return text;
+        return Objects.requireNonNull(text, argument).isEmpty() ? text : requireValue(argument, text);
     }
 
     /** The same, and refuses empty text. */
-    static void requireValue(String argument, String text) {
+    public static String requireValue(String argument, String text) {
         if (Objects.requireNonNull(text, argument).length() > MAX_VALUE_BYTES
                 || requireEncodable(argument, text) > MAX_VALUE_BYTES) {
             throw new IllegalArgumentException(argument + " must have at most " + MAX_VALUE_BYTES + " UTF-8 bytes");
         }
+        return text;
     }
 
     /**

@@ -13,24 +13,24 @@ class OwnerValueTest {
     @ParameterizedTest
     @ValueSource(strings = {"host-1", " ", "\0", "größe", "锁", "\uD83D\uDD12"})
     void anyTextWithAnEncodingIsAnOwner(String value) {
-        assertThat(OwnerValue.require(value)).isSameAs(value);
+        assertThat(WireText.requireValue("value", value)).isSameAs(value);
     }
 
     @Test
     void valueHasNoBoundOfOurs() {
         String value = "v".repeat(LockKey.MAX_BYTES + 1);
 
-        assertThat(OwnerValue.require(value)).isSameAs(value);
+        assertThat(WireText.requireValue("value", value)).isSameAs(value);
     }
 
     @Test
     void nullIsRefusedByName() {
-        assertThatNullPointerException().isThrownBy(() -> OwnerValue.require(null)).withMessage("value");
+        assertThatNullPointerException().isThrownBy(() -> WireText.requireValue("value", null)).withMessage("value");
     }
 
     @Test
     void emptyValueIsRefused() {
-        assertThatIllegalArgumentException().isThrownBy(() -> OwnerValue.require(""))
+        assertThatIllegalArgumentException().isThrownBy(() -> WireText.requireValue("value", ""))
                 .withMessage("value must not be empty: \"\"");
     }
 
@@ -38,7 +38,7 @@ class OwnerValueTest {
     @ParameterizedTest
     @ValueSource(strings = {"\uD83D", "\uDD12", "host\uD83D", "\uDD12host", "a\uD83Db"})
     void unpairedSurrogateIsRefused(String value) {
-        assertThatIllegalArgumentException().isThrownBy(() -> OwnerValue.require(value))
+        assertThatIllegalArgumentException().isThrownBy(() -> WireText.requireValue("value", value))
                 .withMessageStartingWith("value has an unpaired surrogate at index ");
     }
 }

@@ -18,9 +18,11 @@ import org.springframework.core.type.AnnotatedTypeMetadata;
 abstract class OnSwitch extends SpringBootCondition {
 
     private final String property;
+    private final String unlessSet;
 
-    OnSwitch(String property) {
+    OnSwitch(String property, String unlessSet) {
         this.property = property;
+        this.unlessSet = unlessSet;
     }
 
     @Override
@@ -30,17 +32,13 @@ abstract class OnSwitch extends SpringBootCondition {
     }
 
     boolean isOn(Environment environment) {
-        String text = Binder.get(environment).bind(property, String.class).orElse(unlessSet());
+        String text = Binder.get(environment).bind(property, String.class).orElse(unlessSet);
         Boolean on = parse(text);
         if (on == null) {
             throw new InvalidConfigurationPropertyValueException(property, text,
                     "Write true or false (or on/off, yes/no, 1/0).");
         }
         return on;
-    }
-
-    String unlessSet() {
-        return "true";
     }
 
     private static @Nullable Boolean parse(String text) {
@@ -54,26 +52,21 @@ abstract class OnSwitch extends SpringBootCondition {
     static final class Enabled extends OnSwitch {
 
         Enabled() {
-            super("redislock.enabled");
+            super("redislock.enabled", "true");
         }
     }
 
     static final class RevokeEndpoint extends OnSwitch {
 
         RevokeEndpoint() {
-            super("redislock.revoke-endpoint");
-        }
-
-        @Override
-        String unlessSet() {
-            return "false";
+            super("redislock.revoke-endpoint", "false");
         }
     }
 
     static final class ProblemDetails extends OnSwitch {
 
         ProblemDetails() {
-            super("redislock.problem-details");
+            super("redislock.problem-details", "true");
         }
     }
 }

@@ -187,7 +187,7 @@ public final class Subscriptions {
     private void sweepLater() {
         if (!sweeping && !byKey.isEmpty()) {
             sweeping = true;
-            sweep.replace(time.delay(QueueStore.RENEWAL).subscribe(tick -> sweep(), shutDown -> { }));
+            sweep.replace(time.schedule(this::sweep, QueueStore.RENEWAL));
         }
     }
 

@@ -56,10 +56,6 @@ public final class QuorumLockStore implements LockStore, Windowed {
     private final Quorum quorum;
 
     /** @param servers three or more, an odd number */
-    public QuorumLockStore(List<LockStore> servers) {
-        this(servers, Time.SYSTEM);
-    }
-
     public QuorumLockStore(List<LockStore> servers, Time time) {
         this.time = time;
         this.window = Window.across(servers, time);

@@ -15,6 +15,7 @@ import java.util.function.UnaryOperator;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
+import org.springframework.core.NestedExceptionUtils;
 import reactor.core.Disposable;
 
 /**
@@ -180,10 +181,7 @@ public final class LocksConnection {
 
     /** The message of the root cause, without a full stop. */
     private static String reason(Throwable failure) {
-        Throwable root = failure;
-        while (root.getCause() != null) {
-            root = root.getCause();
-        }
+        Throwable root = NestedExceptionUtils.getMostSpecificCause(failure);
         String message = (root.getMessage() == null ? root.toString() : root.getMessage()).strip();
         return message.endsWith(".") ? message.substring(0, message.length() - 1) : message;
     }

@@ -25,7 +25,7 @@ final class Mocks {
 
     private static boolean isOfMockito(Object bean) {
         try {
-            Method details = load("org.mockito.Mockito").getMethod("mockingDetails", Object.class);
+            Method details = ClassUtils.forName("org.mockito.Mockito", null).getMethod("mockingDetails", Object.class);
             return (Boolean) details.getReturnType().getMethod("isMock").invoke(details.invoke(null, bean));
         } catch (ReflectiveOperationException absent) {
             return false;
@@ -34,15 +34,11 @@ final class Mocks {
 
     private static boolean isOfMockK(Object bean) {
         try {
-            Method isMock = load("io.mockk.MockKKt").getMethod("isMockKMock", Object.class,
+            Method isMock = ClassUtils.forName("io.mockk.MockKKt", null).getMethod("isMockKMock", Object.class,
                     boolean.class, boolean.class, boolean.class, boolean.class, boolean.class);
             return (Boolean) isMock.invoke(null, bean, true, true, false, false, false); // a mock or a spy
         } catch (ReflectiveOperationException absent) {
             return false;
         }
-    }
-
-    private static Class<?> load(String name) throws ClassNotFoundException {
-        return ClassUtils.forName(name, null);
     }
 }
