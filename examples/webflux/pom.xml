@@ -70,17 +70,4 @@
       <scope>test</scope>
     </dependency>
   </dependencies>
-
-  <build>
-    <resources>
-      <resource>
-        <directory>src/main/resources</directory>
-      </resource>
-      <resource>
-        <!-- The page links to the documentation. -->
-        <directory>../../docs</directory>
-        <targetPath>docs</targetPath>
-      </resource>
-    </resources>
-  </build>
 </project>

@@ -16,7 +16,7 @@ export const badge = (element, name) => {
   element.dataset.replica = name ?? '';
 };
 
-export const wholeSeconds = millis => `${Math.ceil(millis / 1000)} s`;
+export const wholeSeconds = millis => `${Math.ceil(millis / 1000)}\u00a0s`;
 export const order = key => key.replace('order:', 'Order ');
 
 /**

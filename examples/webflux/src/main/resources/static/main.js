@@ -33,7 +33,7 @@ const replicaViews = replicas.map(replica => new ReplicaView(replica, byId('repl
 const locks = new Locks([KEY]);
 const locksView = new LocksView(byId('locks'));
 
-const ANSWERS = { 200: 'paid', 409: 'busy (409)', 500: 'lock lost (500)', 503: 'no Redis (503)' };
+const ANSWERS = { 200: 'paid', 409: 'did not wait (409)', 500: 'lock lost (500)', 503: 'no Redis (503)' };
 
 async function ask(view, wait) {
   const tell = view.asked(`Installment ${++installments}`);

@@ -14,7 +14,7 @@ function holderOf(lock) {
   if (!holder?.instance) {
     return holder ? 'a new holder' : 'nobody';
   }
-  return `${holder.instance}, ${wholeSeconds(Math.max(0, Date.now() - Date.parse(holder.since)))}`;
+  return `${holder.instance} for ${wholeSeconds(Math.max(0, Date.now() - Date.parse(holder.since)))}`;
 }
 
 /** A replica's card, with what it answered to the requests of this page. */

@@ -77,11 +77,11 @@ class BrowserTest {
         until("B waits for it", () -> text(LOCK + ".waiters").equals("B"));
         assertThat(text(LOCK + ".remaining")).matches("\\d\\.\\d s left");
 
-        until("B sees who holds", () -> text(".replica[data-replica=B] .holds").matches("replica A, \\d+ s"));
+        until("B sees who holds", () -> text(".replica[data-replica=B] .holds").matches("replica A for \\d+\\hs"));
         until("A can be paused", () -> text("#pause b").equals("2. Pause replica A"));
         browser.findElement(By.id("pause")).click();
 
-        until("A is shown as paused", () -> status("A").matches("Paused, \\d+ s left"));
+        until("A is shown as paused", () -> status("A").matches("Paused, \\d+\\hs left"));
         assertThat(browser.findElement(By.id("pause")).isEnabled()).isFalse();
         until("the pause is told", () -> told(1).equals("AReplica A is paused"));
         until("B takes over", () -> told(3).equals("BReplica B takes over"));

@@ -42,11 +42,9 @@ class LauncherTest {
                 assertThat(page.body()).contains("One lock, two replicas");
                 assertThat(page.headers().firstValue("Content-Security-Policy")).get().asString()
                         .startsWith("default-src 'self';").contains("http://localhost:" + ports.get(1));
-                for (String link : List.of("docs/using.md", "docs/fencing.md")) {
-                    assertThat(page.body()).contains("href=\"" + link + '"');
-                    assertThat(http.send(request(port, "/" + link).build(), HttpResponse.BodyHandlers.discarding())
-                            .headers().firstValue("Content-Type")).contains("text/plain");
-                }
+                assertThat(page.body()).contains("href=\"about.html\"");
+                assertThat(http.send(request(port, "/about.html").build(), HttpResponse.BodyHandlers.ofString()).body())
+                        .contains("id=\"fencing\"", "id=\"leader\"");
             }
 
             assertThat(pause(ports.get(0), "http://elsewhere.example")).isEqualTo(403);
