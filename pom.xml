@@ -566,6 +566,7 @@
               <propertyExpansion>exempt=${lint.exempt}</propertyExpansion>
               <sourceDirectories>${project.basedir}</sourceDirectories>
               <excludes>**/target/**</excludes>
+              <includeResources>false</includeResources>
             </configuration>
             <dependencies>
               <dependency>

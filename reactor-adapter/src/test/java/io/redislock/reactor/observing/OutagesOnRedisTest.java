@@ -157,7 +157,7 @@ class OutagesOnRedisTest {
         meanwhile.run();
         assertThat(logged.with(recovery)).isEmpty();
         limitMemory(servers, "0");
-        Stream.of("d", "e").map(call).forEach(each -> assertThat(each.block(Await.PATIENCE)).isNotNull());
+        Stream.of("c", "d").map(call).forEach(each -> assertThat(each.block(Await.PATIENCE)).isNotNull());
 
         Await.until("the recovery is logged", () -> !logged.with(recovery).isEmpty());
         assertThat(logged.with("OOM")).singleElement().asString().contains("WARN");
