@@ -4,7 +4,6 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import org.springframework.stereotype.Service;
 import reactor.core.publisher.Mono;
 
-// snippet: spring-boot
 @Service
 class Payments {
 
@@ -20,4 +19,3 @@ class Payments {
         return locks.withLock("order:" + orderId, lock -> bank.charge(orderId));
     }
 }
-// end

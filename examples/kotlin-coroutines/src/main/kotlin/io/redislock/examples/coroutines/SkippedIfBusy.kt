@@ -27,7 +27,6 @@ internal class SkippedIfBusy(private val locks: ReactiveRedisLocks, private val 
         story.tell("first instance: ${first.await()}")
     }
 
-    // snippet: kotlin-skip
     private val once = locks.defaults().noWait() // one attempt
 
     suspend fun nightlyReport(write: suspend () -> String): String =
@@ -36,5 +35,4 @@ internal class SkippedIfBusy(private val locks: ReactiveRedisLocks, private val 
         } catch (busy: LockNotAcquiredException) {
             "skipped: the lock is busy"
         }
-    // end
 }
