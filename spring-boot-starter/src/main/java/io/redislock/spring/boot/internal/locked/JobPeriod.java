@@ -32,7 +32,8 @@ final class JobPeriod {
                 .filter(period -> atLeast.compareTo(period) >= 0)
                 .ifPresent(period -> warnings.warn(
                         "atLeast is not shorter than the period of @Scheduled, " + period + ", so runs are skipped",
-                        "Choose a value between the clock skew of your instances and that period."));
+                        "With cron, choose a value between the clock skew of your instances and half that period. "
+                                + "For a fixed rate, keep atLeast and use @Scheduled(fixedDelay = 1000)."));
     }
 
     /** Empty for a fixed delay, which counts from the end of a run. */
