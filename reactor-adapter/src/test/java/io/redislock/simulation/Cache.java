@@ -26,9 +26,13 @@ final class Cache {
 
     Mono<Call> get(Call call, Caller caller, Dice dice, Function<RedisLock, Mono<Void>> work) {
         // Read before the delay, so that a miss can be outdated when it arrives.
-        Mono<Call> lookup = Mono.defer(() -> {
+        Mono<Call> lookup = Mono.deferContextual(context -> {
             Call found = read(call.key());
-            return caller.sleep(dice.between(MILLI / 50, MILLI)).then(Mono.justOrEmpty(found));
+            return caller.sleep(dice.between(MILLI / 50, MILLI)).then(Mono.justOrEmpty(found)).doOnNext(hit -> {
+                if (RedisLock.current(context).filter(lock -> lock.key().equals(call.key())).isPresent()) {
+                    call.foundUnderLock = world.loop.now();
+                }
+            });
         }).doOnSuccess(found -> call.missed = found == null ? Math.min(call.missed, world.loop.now()) : call.missed);
         return call.instance.locks.singleFlight(call.key(), call.options, lookup, lock -> {
             if (read(call.key()) != null && world.history.isCalm(call.began, world.loop.now())) {

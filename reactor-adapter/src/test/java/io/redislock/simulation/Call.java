@@ -43,6 +43,8 @@ final class Call {
     long extendedUntil;
     /** When a lookup of a flight's caller first missed. */
     long missed = NEVER;
+    /** When its flight, with the lock, found that it need not compute. */
+    long foundUnderLock = NEVER;
     boolean workFailed;
     /** The call that has computed what a flight's caller got. */
     Call value;

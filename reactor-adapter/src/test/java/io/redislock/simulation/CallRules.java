@@ -52,7 +52,11 @@ record CallRules(Scenario scenario, History history) {
         if (call.outer != null && call.outer.form == Form.LEADER && call.instance.closing < due) {
             due = Math.max(due, call.outer.workEnded); // a leader's job waits out the drain
         }
-        require(Rule.ENDS_IN_TIME, call, call.waitEnded(), due, "waits");
+        require(Rule.ENDS_IN_TIME, call, Math.min(call.waitEnded(), call.foundUnderLock), due, "waits");
+        if (call.foundUnderLock != NEVER) {
+            require(Rule.ENDS_IN_TIME, call, Math.min(call.ended, call.cancelled), call.foundUnderLock + timeout,
+                    "releases");
+        }
         if (call.wasGranted() && call.nested.isEmpty() && call.keys.stream().noneMatch(call::joins)) {
             require(Rule.ENDS_IN_TIME, call, Math.min(call.ended, call.cancelled), call.workEnded + timeout,
                     "releases");
