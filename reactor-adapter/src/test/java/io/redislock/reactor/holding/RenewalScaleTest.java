@@ -9,6 +9,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.reactor.support.ProcessUsage;
+import io.redislock.testsupport.Rounds;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.LongAdder;
@@ -58,13 +59,13 @@ class RenewalScaleTest {
 
     @Test
     void hundredThousandLeasesAreRenewedForTwoMinutesAndNoneIsLost() throws InterruptedException {
-        renewed(100_000, Duration.ofSeconds(30), Duration.ofMinutes(2), Duration.ZERO);
+        renewed(Rounds.of(100_000), Duration.ofSeconds(30), Duration.ofSeconds(30 + Rounds.of(90)), Duration.ZERO);
     }
 
     /** When the server goes on, more renewals are queued than it can answer within the timeout of one. */
     @Test
     void hundredThousandLeasesSurviveAPauseOfTenSeconds() throws InterruptedException {
-        renewed(100_000, Duration.ofSeconds(30), Duration.ofSeconds(40), Duration.ofSeconds(10));
+        renewed(Rounds.of(100_000), Duration.ofSeconds(30), Duration.ofSeconds(40), Duration.ofSeconds(10));
     }
 
     private void renewed(int leases, Duration expiry, Duration hold, Duration pauseBefore) throws InterruptedException {

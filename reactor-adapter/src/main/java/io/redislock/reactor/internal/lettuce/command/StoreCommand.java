@@ -114,6 +114,11 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
         this.listener = listener;
     }
 
+    /** The source of the script that it runs; empty for a plain command. */
+    public String script() {
+        return script;
+    }
+
     /** It runs the script with this source. */
     StoreCommand<R> running(String source) {
         script = source;

@@ -16,6 +16,8 @@ import io.redislock.reactor.internal.time.Fallback;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.List;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.CopyOnWriteArrayList;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -44,6 +46,8 @@ public final class Session implements Answer.Origin {
     /** A server learns no new command while its socket lives, so one that it does not know is not tried again. */
     private final List<ConditionalDelete> candidates = new CopyOnWriteArrayList<>(ConditionalDelete.values());
     private final Fallback trialPause = new Fallback(Time.SYSTEM, Duration.ofSeconds(1));
+    /** Scripts that the server lacks, and that no call is about to send. */
+    private final Set<String> missingScripts = ConcurrentHashMap.newKeySet();
     private volatile @Nullable ConditionalDelete delete;
     private volatile Acquiring acquiring = Acquiring.FIRST;
 
@@ -115,6 +119,19 @@ public final class Session implements Answer.Origin {
                         candidates.remove(candidate);
                     }
                 });
+    }
+
+    /**
+     * The call has timed out, and so must not send the script that its reply asks for. The next call does, or a server
+     * that is late with every reply would never get it.
+     */
+    void scriptWasMissing(StoreCommand<?> late) {
+        missingScripts.add(late.script());
+    }
+
+    /** Whether this command is the one to bring the source of its script. */
+    boolean takesMissingScript(StoreCommand<?> next) {
+        return !missingScripts.isEmpty() && missingScripts.remove(next.script());
     }
 
     /** The server has rejected a command that has a substitute. If it would do so again, scripts take over. */

@@ -126,6 +126,9 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                 PrimaryConnection to = server();
                 trace = to.outbox().trace(Objects.requireNonNull(subscriber).currentContext());
                 StoreCommand<R> first = call.request.command(this);
+                if (to.session().takesMissingScript(first)) {
+                    first = Objects.requireNonNullElse(call.request.reworded(first, "NOSCRIPT", this), first);
+                }
                 command = first; // before the timer, which may fire at once and must find it
                 if (phase == SENT) { // else that cancel may have found nothing to withdraw
                     to.timeouts().set(this, call.timeout);
@@ -172,6 +175,9 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             }
             if (error != null && phase == SENT && sendsAgainAfter(error, replied, mayHaveRun)) {
                 return;
+            }
+            if (error != null && RedisError.of(error) == RedisError.NO_SCRIPT) {
+                from.session().scriptWasMissing(replied);
             }
             T reply = null;
             if (error == null) {
