@@ -4,6 +4,7 @@ import io.redislock.reactor.support.LocksFixture;
 import io.redislock.reactor.waiting.FairnessWorker.Grant;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.FaultProxy;
+import io.redislock.testsupport.Rounds;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -36,7 +37,7 @@ class ProcessFairnessTest {
     private static final Duration LONGEST_WAIT = Duration.ofSeconds(2);
     /** Work that takes longer makes turns longer: when so many grants for each caller are over, all have had theirs. */
     private static final int LONGEST_WAIT_IN_ROUNDS = 2;
-    private static final Duration TIME = Duration.ofSeconds(30);
+    private static final Duration TIME = Duration.ofSeconds(10 + Rounds.of(20));
     /** A round trip. */
     private static final Duration FARTHER = Duration.ofMillis(6);
 
