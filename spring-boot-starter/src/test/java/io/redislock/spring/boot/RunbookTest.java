@@ -32,7 +32,6 @@ import org.springframework.web.util.UriUtils;
 class RunbookTest extends TransactionFixture {
 
     private static final String PATH = "/actuator/redislocks";
-    private static final HttpClient HTTP = HttpClient.newHttpClient();
 
     @Test
     void lockWithAStuckCommitIsFreedWithoutALostUpdate(CapturedOutput log) throws Exception {
@@ -137,7 +136,9 @@ class RunbookTest extends TransactionFixture {
 
     private static HttpResponse<String> send(ConfigurableApplicationContext to, String method, String rest) {
         URI uri = URI.create("http://127.0.0.1:" + to.getEnvironment().getProperty("local.server.port") + PATH + rest);
-        return HTTP.sendAsync(HttpRequest.newBuilder(uri).method(method, HttpRequest.BodyPublishers.noBody()).build(),
-                HttpResponse.BodyHandlers.ofString()).join();
+        HttpRequest request = HttpRequest.newBuilder(uri).timeout(Await.PATIENCE)
+                .method(method, HttpRequest.BodyPublishers.noBody()).build();
+        // A new connection each time: on a reused one, a request right after a DELETE sometimes got no response.
+        return HttpClient.newHttpClient().sendAsync(request, HttpResponse.BodyHandlers.ofString()).join();
     }
 }
