@@ -99,6 +99,7 @@ public final class Closing {
     }
 
     /** Something that closing waits for, from its creation. What exists once per lock extends it to save an object. */
+    @SuppressWarnings("this-escape") // to a field updater, which only sets the field
     public static class Pending {
 
         private static final AtomicReferenceFieldUpdater<Pending, Count> COUNTED_IN =
