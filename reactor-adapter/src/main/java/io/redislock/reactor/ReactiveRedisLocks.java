@@ -553,8 +553,8 @@ public interface ReactiveRedisLocks {
     /**
      * Looks a value up, and has one caller across all processes compute it if it is missing. A hit sends no lock
      * command. On a miss, the caller joins this instance's flight for the key, or starts it. A flight takes the lock,
-     * looks up again, and computes only if the value is still missing. Nobody joins once the result is known, and
-     * nothing is kept.
+     * looks up again, and computes only if the value is still missing. A flight accepts no further callers once its
+     * result is known, and does not keep that result.
      *
      * <p>A flight uses the functions, lease options and context of its first caller, without that caller's enclosing
      * locks, blocked thread and, under the starter, transaction. All callers get the same object, so <b>the key must

@@ -22,8 +22,8 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 
 /**
- * One {@code withLock} for all callers in this instance that have missed a key. It is nobody's subscription, so nothing
- * that happens to a caller reaches it.
+ * One {@code withLock} for all callers in this instance that have missed a key. The flight subscribes on its own, so
+ * one caller's cancellation or failure does not affect the others.
  *
  * <pre>
  *   waits ---- looks up ---- computes ---- result known ---- released: all callers get the result

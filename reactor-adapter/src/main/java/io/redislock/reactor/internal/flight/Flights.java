@@ -35,7 +35,7 @@ public final class Flights {
         this.admission = admission;
     }
 
-    /** Nobody finds this flight any more. */
+    /** Removes the flight, so that the next miss for its key starts a new one. */
     void remove(LockKey key, Flight<?> flight) {
         open.remove(key, flight);
     }

@@ -12,7 +12,7 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.MonoSink;
 import reactor.util.context.Context;
 
-/** A caller that has missed, and waits for a {@link Flight}. Whoever takes it off the flight ends it, once. */
+/** A caller that waits for a {@link Flight} after a miss. Only the thread that removes it from the flight ends it. */
 final class Passenger<T> {
 
     private final Flights flights;
