@@ -138,7 +138,8 @@ class RunbookTest extends TransactionFixture {
         URI uri = URI.create("http://127.0.0.1:" + to.getEnvironment().getProperty("local.server.port") + PATH + rest);
         HttpRequest request = HttpRequest.newBuilder(uri).timeout(Await.PATIENCE)
                 .method(method, HttpRequest.BodyPublishers.noBody()).build();
-        // A new connection each time: on a reused one, a request right after a DELETE sometimes got no response.
+        // A new connection each time: Reactor Netty 1.2 can stop reading from one after a synchronous response.
+        // See https://github.com/reactor/reactor-netty/issues/4361
         return HttpClient.newHttpClient().sendAsync(request, HttpResponse.BodyHandlers.ofString()).join();
     }
 }
