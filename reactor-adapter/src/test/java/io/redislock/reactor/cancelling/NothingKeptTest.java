@@ -3,20 +3,24 @@ package io.redislock.reactor.cancelling;
 import io.lettuce.core.ClientOptions;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.EventLog;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.FaultProxy;
+import java.lang.ref.Reference;
 import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.reactivestreams.Publisher;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.util.context.ContextView;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -60,6 +64,21 @@ class NothingKeptTest {
 
         assertNothingIsKept();
         proxy.close();
+    }
+
+    @Test
+    void contextThatOutlivesALeadersTermDoesNotKeepItsLock() {
+        AtomicReference<WeakReference<RedisLock>> led = new AtomicReference<>();
+        ContextView context = FIXTURE.locks().whileLeader(FIXTURE.freshKey(), lock -> {
+            led.set(new WeakReference<>(lock));
+            return Mono.deferContextual(Mono::just);
+        }).blockLast(Await.PATIENCE);
+
+        Await.until("the garbage collector has found the lock", () -> {
+            System.gc();
+            return led.get().get() == null;
+        });
+        Reference.reachabilityFence(context);
     }
 
     /** Other ways to drop one, and what keeps one, are in {@link DroppedHandleTest}. */

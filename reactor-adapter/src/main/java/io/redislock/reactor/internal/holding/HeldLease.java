@@ -57,6 +57,9 @@ public final class HeldLease extends OwnedLease {
 
     /** Whether a lock that was acquired with some options has what others want. */
     public static boolean serves(LockOptions acquired, LockOptions wanted) {
+        if (wanted == acquired) {
+            return true; // the usual case, on every hand-over
+        }
         return wanted.expiry().equals(acquired.expiry()) && wanted.isFenced() == acquired.isFenced()
                 && wanted.maxHold().equals(acquired.maxHold())
                 && wanted.holdAtLeast().equals(acquired.holdAtLeast())

@@ -41,6 +41,7 @@ public final class WorkScope {
 
     /** Another implementation of the locks may be a test's, which runs on virtual time. */
     private static final Time UNSERVED = Time.of(LeaseClock.system());
+    private static final Consumer<BooleanSupplier> ENDED_TERM = closing -> { };
 
     private volatile @Nullable WorkScope outer;
     private volatile @Nullable RedisLock lock;
@@ -289,6 +290,7 @@ public final class WorkScope {
             enclosingHold = null;
             lock = null;
             grants = null;
+            term = term == null ? null : ENDED_TERM;
             outer = firstRunning(outer);
         }
         try {
