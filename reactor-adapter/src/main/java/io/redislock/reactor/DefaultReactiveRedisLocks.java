@@ -165,7 +165,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     @Override
     public Mono<Boolean> revoke(String key) {
         LockKey lockKey = lockKey(key);
-        return signals.scheduled(lockKey, Mono.fromSupplier(() -> holds.revoke(lockKey)));
+        return signals.scheduled(lockKey,
+                Mono.deferContextual(caller -> Mono.fromSupplier(() -> holds.revoke(lockKey, caller))));
     }
 
     @Override

@@ -5,12 +5,11 @@ import java.time.Duration;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.Map;
-import java.util.Optional;
-import java.util.stream.Stream;
 
 import io.redislock.LocalHold;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.internal.inspection.Revocation;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.boot.actuate.endpoint.InvalidEndpointRequestException;
@@ -45,31 +44,28 @@ final class RevokeOperation {
         Principal user = security.getPrincipal();
         LOG.warn("Revoking the lock " + WireText.shown(key) + " was requested through Actuator by "
                 + (user == null ? "an anonymous user" : WireText.shown(String.valueOf(user.getName()))));
-        // Read first: a lease that is left to expire is no longer listed.
-        Optional<Duration> lease = holds(key).map(LocalHold::remaining).max(Comparator.naturalOrder());
+        Revocation revocation = new Revocation();
         try {
-            return locks.revoke(key).flatMap(revoked -> revoked ? Mono.just(revoked(key, lease)) : notHeldHere(key));
+            return locks.revoke(key).contextWrite(context -> context.put(Revocation.class, revocation))
+                    .flatMap(revoked -> revoked ? Mono.just(revoked(key, revocation)) : notHeldHere(key));
         } catch (IllegalArgumentException badKey) {
             throw new InvalidEndpointRequestException("Not the key of a lock", "Not the key of a lock", badKey);
         }
     }
 
     /** Asks nothing of Redis. While the release waits for something, the lease is renewed and its end unknown. */
-    private Map<String, Object> revoked(String key, Optional<Duration> lease) {
-        return holds(key).filter(LocalHold::revoked).map(LocalHold::waitsFor).max(Comparator.naturalOrder())
+    private Map<String, Object> revoked(String key, Revocation revocation) {
+        return locks.holds().stream().filter(held -> held.revoked() && held.key().equals(key))
+                .map(LocalHold::waitsFor).max(Comparator.naturalOrder())
                 .filter(stage -> stage != LocalHold.Stage.WORK)
                 .map(stage -> answer(true, "waitsFor", stage))
-                .or(() -> lease.map(remaining -> answer(true, "freeIn", remaining)))
+                .or(() -> revocation.freeIn().map(time -> answer(true, "freeIn", time)))
                 .orElse(Map.of("revoked", true));
     }
 
     private Mono<Map<String, Object>> notHeldHere(String key) {
         return locks.inspect(key).map(info -> answer(false, "holders", info.holders()))
                 .timeout(PATIENCE).onErrorReturn(Map.of("revoked", false));
-    }
-
-    private Stream<LocalHold> holds(String key) {
-        return locks.holds().stream().filter(held -> held.key().equals(key));
     }
 
     private static Map<String, Object> answer(boolean revoked, String field, Object value) {

@@ -104,6 +104,19 @@ class RunbookTest extends TransactionFixture {
     }
 
     @Test
+    void answerCountsTheMinimumHold() {
+        try (ConfigurableApplicationContext holder = instance("redislock.revoke-endpoint=true")) {
+            ReactiveRedisLocks locks = holder.getBean(ReactiveRedisLocks.class);
+            locks.acquire(KEY, locks.defaults().expiry(Duration.ofMinutes(1)).holdAtLeast(Duration.ofHours(1))).block();
+
+            assertThat(Duration.parse((String) read(holder, "DELETE", "$.freeIn")))
+                    .isBetween(Duration.ofMinutes(55), Duration.ofHours(1));
+            Await.until("Redis keeps the key for that long", () ->
+                    locks.inspect(KEY).block().holders().get(0).remaining().orElseThrow().toMinutes() >= 55);
+        }
+    }
+
+    @Test
     void revokingWorksDuringAnOutage() {
         try (EmbeddedRedis redis = EmbeddedRedis.start(); ConfigurableApplicationContext holder =
                 instance("redislock.revoke-endpoint=true", "spring.data.redis.url=" + redis.uri(),

@@ -85,10 +85,16 @@ public final class HoldTime extends Deadline {
         if (!used) {
             return Duration.ZERO;
         }
-        Duration minimum = held.options().holdAtLeast().minus(counted());
-        return held.isLeftToExpire()
-                ? Collections.max(List.of(minimum, held.lease().validity().remaining(held.clock())))
-                : minimum;
+        return held.isLeftToExpire() ? untilFree() : untilMinimum();
+    }
+
+    /** For how long the key stays if the lease is left to expire. */
+    public Duration untilFree() {
+        return Collections.max(List.of(untilMinimum(), held.lease().validity().remaining(held.clock())));
+    }
+
+    private Duration untilMinimum() {
+        return held.options().holdAtLeast().minus(counted());
     }
 
     private Duration counted() {

@@ -14,6 +14,7 @@ import java.util.List;
 import java.util.OptionalLong;
 import java.util.function.Function;
 import java.util.stream.Stream;
+import reactor.util.context.ContextView;
 
 /** What an operator can see of the leases of this instance, and do to them. */
 public final class LocalHolds {
@@ -39,10 +40,13 @@ public final class LocalHolds {
     }
 
     /** Returns whether the key had a lease here. */
-    public boolean revoke(LockKey key) {
+    public boolean revoke(LockKey key, ContextView caller) {
         boolean any = false;
         for (HeldLease held : table.holders(key)) {
-            any |= held.revoke();
+            if (held.revoke()) {
+                any = true;
+                caller.<Revocation>getOrEmpty(Revocation.class).ifPresent(asked -> asked.add(held.time().untilFree()));
+            }
         }
         return any;
     }
