@@ -96,6 +96,14 @@ class ArchitectureTest {
     }
 
     @Test
+    void flightsAcquireOnlyThroughTheApi() {
+        noClasses().that().resideInAPackage(INTERNAL + "flight")
+                .should().dependOnClassesThat().resideInAnyPackage(INTERNAL + "waiting", INTERNAL + "queue",
+                        INTERNAL + "inspection", INTERNAL + "lettuce..", INTERNAL + "store.quorum")
+                .check(MAIN);
+    }
+
+    @Test
     void composedLocksKnowNothingOfTheEngine() {
         noClasses().that().resideInAPackage(INTERNAL + "composed")
                 .should().dependOnClassesThat().haveNameMatching("io.redislock.reactor."

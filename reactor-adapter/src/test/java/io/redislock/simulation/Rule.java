@@ -1,6 +1,6 @@
 package io.redislock.simulation;
 
-/** The promises of the manual that a run is checked against. {@code docs/guarantees.md} lists their conditions. */
+/** The promises of the manual that a run is checked against. {@code src/test/README.md} lists their conditions. */
 enum Rule {
     EXCLUSION, KEY_OUTLASTS_DEADLINE, TOKENS_INCREASE, COMPUTES_ONCE, FLIGHT_IS_SHARED,
     ENDS_IN_TIME, NO_NEEDLESS_ERROR, NO_NEEDLESS_WAIT, NO_NEEDLESS_BUSY, LOCAL_ORDER,
