@@ -89,7 +89,7 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
         this(sources, Runnable::run, scheduler);
     }
 
-    /** @param handOver takes the outcome off a thread that cannot spare the time, see {@link MonoSignalOn} */
+    /** @param handOver takes the outcome off a thread that cannot spare the time; never rejects a task */
     public MonoDiscardOnCancel(Supplier<? extends Source<T>> sources, Executor handOver,
             @Nullable Scheduler scheduler) {
         this.sources = sources;
@@ -113,14 +113,19 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
         private static final AtomicIntegerFieldUpdater<Run> STATE =
                 AtomicIntegerFieldUpdater.newUpdater(Run.class, "state");
 
-        private final MonoDiscardOnCancel<T> parent;
+        private final Executor handOver;
+        private final @Nullable Scheduler scheduler;
         private final CoreSubscriber<? super T> actual;
+        /** Dropped at the start, because the default limit on pending calls depends on their size. */
+        private @Nullable Supplier<? extends Source<T>> sources;
         private volatile @Nullable Source<T> source;
         private volatile int state = CREATED;
         private boolean hasResult;
 
         Run(MonoDiscardOnCancel<T> parent, CoreSubscriber<? super T> actual) {
-            this.parent = parent;
+            this.sources = parent.sources;
+            this.handOver = parent.handOver;
+            this.scheduler = parent.scheduler;
             this.actual = actual;
         }
 
@@ -129,18 +134,19 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
             if (Operators.validate(n) && STATE.compareAndSet(this, CREATED, RUNNING)) {
                 Mono<? extends T> running;
                 try {
-                    Source<T> made = parent.sources.get();
+                    Source<T> made = Objects.requireNonNull(sources, "started once").get();
+                    sources = null;
                     source = made;
                     running = made.run();
                 } catch (Throwable failed) {
                     Exceptions.throwIfFatal(failed);
-                    onError(failed);
+                    fail(failed);
                     return;
                 }
                 if (state == CANCELLED) {
                     stop(); // the cancel came before there was a source
                 }
-                new MonoSignalOn<T>(running, parent.handOver).subscribe(this);
+                running.subscribe(this);
             }
         }
 
@@ -161,13 +167,19 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
         @Override
         public void onNext(T result) {
             hasResult = true;
-            if (!hop(() -> deliver(result), null)) {
-                abandon(result);
-            }
+            handOver.execute(() -> {
+                if (!hop(() -> deliver(result), null)) {
+                    abandon(result);
+                }
+            });
         }
 
         @Override
         public void onError(Throwable failure) {
+            handOver.execute(() -> fail(failure));
+        }
+
+        private void fail(Throwable failure) {
             hop(() -> {
                 if (STATE.compareAndSet(this, RUNNING, DELIVERED)) {
                     actual.onError(failure);
@@ -180,11 +192,11 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
             if (hasResult) {
                 return; // its delivery, which may still be on its way, completes too
             }
-            hop(() -> {
+            handOver.execute(() -> hop(() -> {
                 if (STATE.compareAndSet(this, RUNNING, DELIVERED)) {
                     actual.onComplete();
                 }
-            }, null);
+            }, null));
         }
 
         @Override
@@ -219,12 +231,12 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
 
         /** Runs the step on the scheduler. When that refuses, the subscriber gets the error, and this returns false. */
         private boolean hop(Runnable step, @Nullable Throwable failure) {
-            if (parent.scheduler == null) {
+            if (scheduler == null) {
                 step.run();
                 return true;
             }
             try {
-                parent.scheduler.schedule(step);
+                scheduler.schedule(step);
                 return true;
             } catch (RejectedExecutionException refused) {
                 if (failure != null) {

@@ -20,7 +20,7 @@ import reactor.core.Exceptions;
 public final class Admission {
 
     /**
-     * The default limit is the heap divided by this. A pending call needs about 1.2 KB, not counting the caller's own
+     * The default limit is the heap divided by this. A pending call needs about 1.25 KB, not counting the caller's own
      * objects. One that waits behind another for the same key needs about 0.5 KB, and counts as half a call.
      */
     private static final int HEAP_PER_CALL = 1536;

@@ -11,7 +11,7 @@ import reactor.core.publisher.Mono;
 /** A command that is sent through a {@link Window}. Either {@link #send} or {@link #notSent} is called, once. */
 public abstract class Ticket extends Deadline {
 
-    final Duration timeout;
+    final long timeoutNanos;
     /** This field and the next six are guarded by the window. */
     @Nullable Ticket ahead;
     @Nullable Ticket behind;
@@ -28,8 +28,8 @@ public abstract class Ticket extends Deadline {
      * @param waitNanos how long it may queue in all; a call that does not wait that long still gets one timeout
      */
     protected Ticket(Duration timeout, long waitNanos) {
-        this.timeout = timeout;
-        this.waitNanos = Math.max(timeout.toNanos(), waitNanos);
+        this.timeoutNanos = timeout.toNanos();
+        this.waitNanos = Math.max(timeoutNanos, waitNanos);
     }
 
     /** Sends the command, whose outcome must be reported by {@link #leave()} or {@link #leave(Throwable)}. */
@@ -47,7 +47,7 @@ public abstract class Ticket extends Deadline {
     final void enter(@Nullable Window through, boolean urgent) {
         window = through;
         if (through == null || through.enter(this, urgent)) {
-            send(timeout);
+            send(Duration.ofNanos(timeoutNanos));
         }
     }
 

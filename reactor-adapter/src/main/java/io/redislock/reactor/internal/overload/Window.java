@@ -80,7 +80,7 @@ public final class Window {
             stalls.restart(now);
             checkLater();
         }
-        deadlines.set(ticket, ticket.timeout);
+        deadlines.set(ticket, Duration.ofNanos(ticket.timeoutNanos));
         ticket.sinceNanos = now;
         ticket.stallsNanos = stalls.totalNanos();
         queue(urgent).add(ticket);
@@ -115,11 +115,11 @@ public final class Window {
     }
 
     private long timeoutLeft(Ticket ticket) {
-        return ticket.timeout.toNanos() - stalledNanos(ticket);
+        return ticket.timeoutNanos - stalledNanos(ticket);
     }
 
     private static long part(Ticket ticket) {
-        return Math.max(1, ticket.timeout.toNanos() / TIMEOUT_PARTS);
+        return Math.max(1, ticket.timeoutNanos / TIMEOUT_PARTS);
     }
 
     private static Duration rounded(Ticket ticket, long leftNanos) {
@@ -169,7 +169,7 @@ public final class Window {
             if (timed) { // a command that was never written does not end a stall
                 setAsideAfter(stalls.presentNanos(), now);
                 stalls.restart(now);
-                size.answered(now - ticket.sinceNanos, ticket == filling, ticket.timeout.toNanos());
+                size.answered(now - ticket.sinceNanos, ticket == filling, ticket.timeoutNanos);
             }
             if (ticket == filling) {
                 filling = null;
@@ -188,12 +188,12 @@ public final class Window {
 
     /** After an outage, moves the calls whose timeout is shorter than its silence to the backlog. */
     private void setAsideAfter(long silenceNanos, long now) {
-        for (Ticket ticket = ordinaryQueue.first(); ticket != null && ticket.timeout.toNanos() < silenceNanos;
+        for (Ticket ticket = ordinaryQueue.first(); ticket != null && ticket.timeoutNanos < silenceNanos;
                 ticket = ordinaryQueue.first()) {
             ordinaryQueue.remove(ticket);
             backlog.add(ticket);
             // There may never be spare capacity, and the wait may be unlimited.
-            ticket.waitNanos = Math.min(ticket.waitNanos, now - ticket.sinceNanos + ticket.timeout.toNanos());
+            ticket.waitNanos = Math.min(ticket.waitNanos, now - ticket.sinceNanos + ticket.timeoutNanos);
         }
     }
 
@@ -210,7 +210,7 @@ public final class Window {
         }
         boolean urgent = next.queue == urgentQueue;
         remove(next);
-        if (timeoutLeft(next) <= Math.min(2 * size.latencyNanos(), next.timeout.toNanos() / 4 * 3)) {
+        if (timeoutLeft(next) <= Math.min(2 * size.latencyNanos(), next.timeoutNanos / 4 * 3)) {
             return () -> refusals.then(next::turnAway);
         }
         admit(next, time.nanoTime());

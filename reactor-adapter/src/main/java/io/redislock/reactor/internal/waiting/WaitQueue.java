@@ -19,7 +19,8 @@ final class WaitQueue {
             ? Long.compare(one.arrival, other.arrival) : Long.compare(one.dueNanos, other.dueNanos);
 
     private final SortedWaiters line = new SortedWaiters(BY_TURN);
-    private final SortedWaiters scheduled = new SortedWaiters(BY_DUE_TIME);
+    /** Absent until the key is found busy, which keeps a backlog of calls on free keys small. */
+    private @Nullable SortedWaiters scheduled;
     /** Their due time is the end of their first command timeout. */
     private final SortedWaiters awaiting = new SortedWaiters(BY_DUE_TIME);
     private long arrivals;
@@ -86,24 +87,36 @@ final class WaitQueue {
 
     private void move(Waiter waiter, Waiter.State state, long dueNanos) {
         if (waiter.state != Waiter.State.OUTSIDE) {
-            (waiter.isAwaiting() ? awaiting : scheduled).remove(waiter);
+            setOf(waiter).remove(waiter);
         }
         waiter.state = state;
         waiter.dueNanos = dueNanos;
         if (state != Waiter.State.OUTSIDE) {
-            (waiter.isAwaiting() ? awaiting : scheduled).add(waiter);
+            setOf(waiter).add(waiter);
         }
+    }
+
+    private SortedWaiters setOf(Waiter waiter) {
+        if (waiter.isAwaiting()) {
+            return awaiting;
+        }
+        scheduled = scheduled == null ? new SortedWaiters(BY_DUE_TIME) : scheduled;
+        return scheduled;
+    }
+
+    private @Nullable Waiter nextScheduled() {
+        return scheduled == null ? null : scheduled.first();
     }
 
     /** When the next retry is due, or a wait ends. */
     long nextDueNanos() {
-        Waiter next = scheduled.first();
+        Waiter next = nextScheduled();
         return next == null ? Moments.NEVER : next.dueNanos;
     }
 
     /** A waiter for which that moment has come. */
     @Nullable Waiter due(long now) {
-        return nextDueNanos() <= now ? scheduled.first() : null;
+        return nextDueNanos() <= now ? nextScheduled() : null;
     }
 
     /** A waiter other than the first that awaits an answer, and whose first command timeout ends by this moment. */
