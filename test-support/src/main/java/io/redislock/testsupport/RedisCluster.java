@@ -334,6 +334,14 @@ public final class RedisCluster implements AutoCloseable {
         RedisCommand.order(target, command);
         RedisCommand.order(source, command);
         Await.until("all know the new master of " + key, () -> masterOf(key) == target);
+        // Otherwise a move back could get no higher epoch, and a late announcement of this one would undo it.
+        Await.until("the source knows the target's epoch", () -> epoch(target, source).equals(epoch(target, target)));
+    }
+
+    private static String epoch(EmbeddedRedis of, EmbeddedRedis knownTo) {
+        String id = id(of);
+        return RedisCommand.answer(knownTo, "CLUSTER NODES").lines().filter(line -> line.startsWith(id))
+                .findFirst().orElseThrow().split(" ")[6];
     }
 
     private static void awaitFollowing(EmbeddedRedis replica, EmbeddedRedis master) {
