@@ -39,7 +39,7 @@ class RedisLockRegistryTest {
 
     private final RedisClient client = OnRedis.CLIENT;
     private final RedisLockRegistry registry = new RedisLockRegistry(CONNECTIONS, "orders");
-    private final RedisLockRegistry wrappedRegistry = new RedisLockRegistry(CONNECTIONS, "orders");
+    private final RedisLockRegistry otherRegistry = new RedisLockRegistry(CONNECTIONS, "orders");
 
     // snippet: registry
     ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client)
@@ -61,7 +61,7 @@ class RedisLockRegistryTest {
     void close() {
         locks.close().block(Await.PATIENCE);
         registry.destroy();
-        wrappedRegistry.destroy();
+        otherRegistry.destroy();
     }
 
     @AfterAll
@@ -86,12 +86,12 @@ class RedisLockRegistryTest {
     @ParameterizedTest
     @EnumSource
     void neitherOfTwoDeploymentsLosesAnUpdateOrAWakeUp(RedisLockType type) {
-        for (RedisLockRegistry each : List.of(registry, wrappedRegistry)) {
+        for (RedisLockRegistry each : List.of(registry, otherRegistry)) {
             each.setRedisLockType(type);
             each.setIdleBetweenTries(Duration.ofMillis(5));
         }
         LockOptions options = LockOptions.defaults();
-        Version between = Version.blockingOn(() -> wrappedRegistry.obtain("123")).wrapped(BETWEEN, KEYS, options);
+        Version between = Version.blockingOn(() -> otherRegistry.obtain("123")).wrapped(BETWEEN, KEYS, options);
 
         Version.assertExclusion(between, Version.blockingOn(() -> registry.obtain("123")).uncancelled(), 1);
         Version.assertExclusion(between, Version.migrated(NEW, KEYS, options), 1);
@@ -100,28 +100,37 @@ class RedisLockRegistryTest {
     @ParameterizedTest
     @EnumSource
     void oldAndNewCandidatesLeadInTurn(RedisLockType type) {
-        registry.setRedisLockType(type);
-        LockRegistryLeaderInitiator old =
-                new LockRegistryLeaderInitiator(registry, new DefaultCandidate("old", "outbox"));
-        old.setHeartBeatMillis(20);
+        // An initiator's thread outlives stop(). It may still write its key, and a start() would revive it.
+        String role = "outbox-" + type;
+        LockRegistryLeaderInitiator first = candidate(registry, type, role);
+        LockRegistryLeaderInitiator second = candidate(otherRegistry, type, role);
         AtomicBoolean leads = new AtomicBoolean();
-        old.start();
+        first.start();
         try {
-            Await.until("the old one leads", old.getContext()::isLeader);
+            Await.until("an old one leads", first.getContext()::isLeader);
             Disposable candidacy =
-                    locks.whileLeader("outbox", term -> Mono.never().doFirst(() -> leads.set(true))).subscribe();
+                    locks.whileLeader(role, term -> Mono.never().doFirst(() -> leads.set(true))).subscribe();
             assertThat(Await.within(Duration.ofMillis(100), leads::get)).isFalse();
 
-            old.stop();
+            first.stop();
             Await.until("the new one leads", leads::get);
-            old.start();
-            assertThat(Await.within(Duration.ofMillis(100), old.getContext()::isLeader)).isFalse();
+            second.start();
+            assertThat(Await.within(Duration.ofMillis(100), second.getContext()::isLeader)).isFalse();
 
             candidacy.dispose();
-            Await.until("the old one leads again", old.getContext()::isLeader);
+            Await.until("an old one leads again", second.getContext()::isLeader);
         } finally {
-            old.destroy();
+            first.destroy();
+            second.destroy();
         }
+    }
+
+    private static LockRegistryLeaderInitiator candidate(RedisLockRegistry registry, RedisLockType type, String role) {
+        registry.setRedisLockType(type);
+        LockRegistryLeaderInitiator initiator =
+                new LockRegistryLeaderInitiator(registry, new DefaultCandidate("old", role));
+        initiator.setHeartBeatMillis(20);
+        return initiator;
     }
 
     @ParameterizedTest
