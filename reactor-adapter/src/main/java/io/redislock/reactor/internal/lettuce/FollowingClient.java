@@ -1,7 +1,6 @@
 package io.redislock.reactor.internal.lettuce;
 
 import io.lettuce.core.AbstractRedisClient;
-import io.lettuce.core.RedisConnectionException;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.Endpoint;
@@ -44,8 +43,8 @@ public final class FollowingClient extends OwnConnections {
 
     private Mono<Connections> open(@Nullable AbstractRedisClient client,
             Consumer<StatefulRedisConnection<String, String>> opened) {
-        return client == null ? Mono.error(new RedisConnectionException("the connection factory is stopped"))
-                : access.apply(client).connecting(opened);
+        return client == null ? Mono.error(ClientAttempt.stopped())
+                : ClientAttempt.of(access.apply(client).connecting(opened), () -> source.client() != client);
     }
 
     /** Uses the present client, because the threads of an earlier one may have been shut down with it. */
