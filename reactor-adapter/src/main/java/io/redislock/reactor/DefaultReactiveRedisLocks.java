@@ -92,7 +92,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.flights = new Flights(leases, time, closing, signals, admission);
         this.holds = new LocalHolds(table);
         settings.listeners().forEach(holds::attach);
-        store.watch(table);
+        table.watch(leases);
     }
 
     /** For tests, on any store and by any clock. {@code InMemoryLocks}, in test-locks, calls this by reflection. */

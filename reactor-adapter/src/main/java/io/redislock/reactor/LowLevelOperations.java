@@ -72,6 +72,7 @@ record LowLevelOperations(LockStore store, Time clock, Closing closing, Signals 
         }
 
         private Mono<Answer<TakeReply>> sent(ContextView context) {
+            leases.valueChosen(key, value);
             CallContext caller = CallContext.of(context);
             boolean nested = caller.isNested();
             return closing.refusesLock(nested)
@@ -113,7 +114,7 @@ record LowLevelOperations(LockStore store, Time clock, Closing closing, Signals 
 
     /** Releases in the background a key that was certainly taken. */
     void releaseTaken(LockKey key, String value, Duration expiry, ContextView context) {
-        leases.releaseInBackground(new OwnedKey(key, value, defaults, false), expiry, context);
+        leases.releaseTaken(new OwnedKey(key, value, defaults, false), expiry, context);
     }
 
     private static boolean taken(LockKey key, Answer<TakeReply> answer) {
@@ -147,6 +148,7 @@ record LowLevelOperations(LockStore store, Time clock, Closing closing, Signals 
     Mono<Boolean> extend(LockKey key, String value, Duration expiry) {
         Duration timeout = defaults.commandTimeout();
         return signals.scheduled(key, reported(Call.UPKEEP, key, ifOpen(key, Mono.defer(() -> {
+            leases.valueChosen(key, value);
             Validity ifDone = Validity.ofCommandSentNow(clock, expiry);
             Supplier<Duration> left = clock.countdown(timeout);
             return store.extend(key, value, expiry, timeout).flatMap(answer -> {

@@ -46,6 +46,12 @@ public final class OwnerTokens {
         return new OwnerToken(new String(digits, StandardCharsets.ISO_8859_1));
     }
 
+    /** True for each token that was made here, whatever its random part, and for hardly any other value. */
+    public boolean mayHaveMade(String value) {
+        return value.length() == 2 * RANDOM_BYTES + COUNTER_DIGITS && value.chars().allMatch(HexFormat::isHexDigit)
+                && HexFormat.fromHexDigitsToLong(value, 2 * RANDOM_BYTES, value.length()) < counter.get();
+    }
+
     /** Whether a value contains a token of the process that made this one. */
     public static boolean hasSiblingOf(String token, String value) {
         return token.length() == 2 * RANDOM_BYTES + COUNTER_DIGITS

@@ -77,6 +77,11 @@ public final class Closing {
         return over;
     }
 
+    /** Completes when it is. */
+    Mono<Void> over() {
+        return whenOver.asMono();
+    }
+
     /**
      * Goes through the phases. To be subscribed to once.
      *

@@ -266,7 +266,8 @@ final class Extensions {
                         return true;
                     }
                     if (held.lease().state() == LockState.LOST) {
-                        releases.inBackground(held.owned(), expiry, context); // the server has prolonged it in vain
+                        // The server has prolonged it in vain.
+                        releases.inBackground(Releases.Kind.CLEAN_UP, held.owned(), expiry, context);
                     }
                     return false;
                 }

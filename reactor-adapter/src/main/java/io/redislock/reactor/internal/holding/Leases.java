@@ -12,6 +12,7 @@ import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.List;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import reactor.core.CoreSubscriber;
 import reactor.util.context.ContextView;
@@ -67,7 +68,24 @@ public final class Leases {
 
     /** See {@link Releases#inBackground}. */
     public void releaseInBackground(OwnedKey owned, Duration keyLife, ContextView context) {
-        releases.inBackground(owned, keyLife, context);
+        releases.inBackground(Releases.Kind.CLEAN_UP, owned, keyLife, context);
+    }
+
+    /** The same for a key that was taken with a value of the caller's choice. */
+    public void releaseTaken(OwnedKey owned, Duration keyLife, ContextView context) {
+        releases.inBackground(Releases.Kind.CHOSEN_VALUE, owned, keyLife, context);
+    }
+
+    /** See {@link RecentReleases}. */
+    public void replayReleases(Predicate<String> keysOnTheWire) {
+        releases.replay(keysOnTheWire);
+    }
+
+    /** A caller takes or extends a key by its value. If that was a released lease's, no replay may undo this. */
+    public void valueChosen(LockKey key, String value) {
+        if (tokens.mayHaveMade(value)) {
+            releases.forget(key, value);
+        }
     }
 
     /** @param timeout begins now */

@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
+import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.operator.Backoff;
@@ -18,10 +19,12 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
+import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
@@ -41,6 +44,8 @@ import reactor.util.context.ContextView;
  *
  * <p>When a copy of the acquisition may still be under way on an old socket, the release is sent once more a little
  * later: such a copy was seen to run after the first release.
+ *
+ * <p>A failover can undo a release that was answered, so the {@link RecentReleases} are replayed after one.
  */
 public final class Releases {
 
@@ -77,6 +82,21 @@ public final class Releases {
         }
     }
 
+    /** Why a release is sent. */
+    enum Kind {
+
+        /** A holder releases its lock, and waits for the outcome. */
+        HOLDER,
+        /** An acquisition or extension has left a key that nobody holds, or may have. */
+        CLEAN_UP,
+        /** The same for a value that the caller chose. It is never replayed, as the key's next holder may use it. */
+        CHOSEN_VALUE,
+        /** An answered release is sent again, in case a copy of the acquisition has run after it. */
+        ONCE_MORE,
+        /** An answered release is sent again, in case a failover has undone it. Nobody hears of its failure. */
+        REPLAY
+    }
+
     /** A server soon reads what is left on an old socket, unless it is paused. */
     private static final Duration ONCE_MORE_AFTER = Duration.ofMillis(500);
 
@@ -101,6 +121,8 @@ public final class Releases {
     private final Consumer<String> onGivenUp;
     /** By server, for those whose last answer to a release was an error. */
     private final Map<Object, RateLimit> turns = new ConcurrentHashMap<>();
+    /** By server, so that the busy masters of a Cluster do not displace the releases of one that has failed. */
+    private final Map<Object, RecentReleases> recent = new ConcurrentHashMap<>();
 
     Releases(LockStore store, Batches batches, Time clock, Closing closing, Signals signals,
             Consumer<String> onAnswered, Consumer<String> onGivenUp) {
@@ -123,18 +145,46 @@ public final class Releases {
      */
     Release awaited(OwnedKey owned, Duration keyLife, Duration leaveFor, ContextView context,
             Consumer<Outcome> onOutcome) {
-        return new Release(owned, keyLife, leaveFor, context, true, onOutcome);
+        return new Release(Kind.HOLDER, owned, keyLife, leaveFor, context, onOutcome);
     }
 
     /** Starts a release that no caller waits for. If it is given up, that is logged and reported to the listener. */
-    void inBackground(OwnedKey owned, Duration keyLife, ContextView context) {
-        new Release(owned, keyLife, Duration.ZERO, context, false, outcome -> {
+    void inBackground(Kind kind, OwnedKey owned, Duration keyLife, ContextView context) {
+        new Release(kind, owned, keyLife, Duration.ZERO, context, outcome -> {
             if (outcome == Outcome.UNANSWERED) {
                 String key = owned.key().name();
                 LOG.warn("The lock {} could not be released and is left to its expiry", WireText.shown(key));
                 signals.signal(owned.key(), () -> signals.listener().releaseFailed(owned.options().name(), key));
             }
         }).start();
+    }
+
+    /** Sends the recent releases of these keys again, until the locks are closed. */
+    void replay(Predicate<String> keysOnTheWire) {
+        recent.values().removeIf(RecentReleases::isObsolete); // a server that is gone has a successor, which leads here
+        recent.values().forEach(ofServer ->
+                ofServer.replay(keysOnTheWire, this::replayed).takeUntilOther(closing.over()).subscribe());
+    }
+
+    private Mono<Void> replayed(RecentReleases.Entry entry) {
+        return Mono.create(sink -> {
+            long now = clock.nanoTime();
+            Release again = new Release(Kind.REPLAY, new OwnedKey(entry.key, entry.value, REPEATED, false),
+                    Duration.ofNanos(entry.expiredNanos - now), Duration.ofNanos(entry.freeNanos - now),
+                    Context.empty(), outcome -> {
+                        if (outcome.loss() == null) {
+                            entry.forget(); // it has expired, or is now among the releases of the new server
+                        }
+                        sink.success();
+                    });
+            again.done(); // most replays change nothing, so closing does not wait for them
+            again.start();
+        });
+    }
+
+    /** Keeps the release of this value from being replayed. */
+    void forget(LockKey key, String value) {
+        recent.values().forEach(ofServer -> ofServer.forget(key, value));
     }
 
     private Object serverOf(OwnedKey owned) {
@@ -148,11 +198,11 @@ public final class Releases {
         private static final AtomicIntegerFieldUpdater<Release> ENDED =
                 AtomicIntegerFieldUpdater.newUpdater(Release.class, "ended");
 
+        private final Kind kind;
         private final OwnedKey owned;
         private final Duration keyLife;
         private final Duration leaveFor;
         private final Context context;
-        private final boolean awaited;
         private final Consumer<Outcome> onOutcome;
         private final long startNanos = clock.nanoTime();
         private volatile int reported;
@@ -163,14 +213,14 @@ public final class Releases {
         /** What the last try was answered with, if that was an error. */
         private @Nullable String error;
 
-        private Release(OwnedKey owned, Duration keyLife, Duration leaveFor, ContextView context, boolean awaited,
+        private Release(Kind kind, OwnedKey owned, Duration keyLife, Duration leaveFor, ContextView context,
                 Consumer<Outcome> onOutcome) {
             super(closing);
+            this.kind = kind;
             this.owned = owned;
             this.keyLife = keyLife;
             this.leaveFor = leaveFor;
             this.context = Context.of(context);
-            this.awaited = awaited;
             this.onOutcome = onOutcome;
         }
 
@@ -187,7 +237,7 @@ public final class Releases {
             Duration timeout = owned.options().commandTimeout();
             StoreFailure unreachable = store.unreachable(owned.key(), timeout);
             if (unreachable != null) { // Lettuce would keep each command until it is connected again
-                if (awaited) {
+                if (kind == Kind.HOLDER) {
                     report(Outcome.UNANSWERED); // the caller need not wait for what is tried in vain
                 }
                 onError(unreachable);
@@ -216,17 +266,36 @@ public final class Releases {
             if (!turns.isEmpty()) {
                 turns.remove(serverOf(owned));
             }
-            signals.outages().succeeded(Call.UPKEEP, owned.key().name());
-            onAnswered.accept(owned.key().onTheWire());
+            Outcome outcome = Outcome.of(answer.reply(), answer.resent() || earlierMayHaveRun);
+            boolean mayHaveWritten = outcome.loss() == null;
+            if (mayHaveWritten && kind != Kind.CHOSEN_VALUE) {
+                remember();
+            }
+            if (mayHaveWritten || kind != Kind.REPLAY) {
+                signals.outages().succeeded(Call.UPKEEP, owned.key().name());
+                onAnswered.accept(owned.key().onTheWire());
+            }
             if (owned.copyMayFollow()) {
                 onceMore();
             }
-            end(Outcome.of(answer.reply(), answer.resent() || earlierMayHaveRun));
+            end(outcome);
+        }
+
+        private void remember() {
+            Object server = serverOf(owned);
+            RecentReleases ofServer = recent.get(server);
+            if (ofServer == null) {
+                ofServer = recent.computeIfAbsent(server, first -> new RecentReleases(clock));
+            }
+            ofServer.add(new RecentReleases.Entry(owned.key(), owned.value(), startNanos + leaveFor.toNanos(),
+                    startNanos + keyLife.toNanos()));
         }
 
         @Override
         public void onError(Throwable failure) {
-            signals.outages().failed(Call.UPKEEP, owned.key().name(), failure);
+            if (kind != Kind.REPLAY) {
+                signals.outages().failed(Call.UPKEEP, owned.key().name(), failure);
+            }
             if (!(failure instanceof StoreFailure unanswered) || isOver()) {
                 giveUp();
                 return;
@@ -267,7 +336,7 @@ public final class Releases {
 
         /** The first try ends no later than its timeout, so no timer is needed before it has failed. */
         private void limitTheWait() {
-            if (awaited) {
+            if (kind == Kind.HOLDER) {
                 Duration left = owned.options().commandTimeout().minus(elapsed());
                 if (left.isNegative() || left.isZero()) {
                     report(Outcome.UNANSWERED);
@@ -279,8 +348,8 @@ public final class Releases {
 
         /** The outcome of this second release is ignored: the first one was answered. */
         private void onceMore() {
-            Release again = new Release(owned.withoutCopy(), owned.options().expiry(),
-                    leaveFor.minus(elapsed()), context, false, outcome -> { });
+            Release again = new Release(Kind.ONCE_MORE, owned.withoutCopy(), owned.options().expiry(),
+                    leaveFor.minus(elapsed()), context, outcome -> { });
             clock.schedule(again::start, ONCE_MORE_AFTER);
         }
 

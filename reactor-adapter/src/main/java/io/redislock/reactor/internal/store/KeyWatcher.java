@@ -19,7 +19,14 @@ public interface KeyWatcher {
     /** These keys are no longer watched: {@link LockStore#isWatched} says no now. */
     void unwatched(Predicate<String> keysOnTheWire);
 
-    /** The server that has these keys now may lack what its predecessor confirmed. */
+    /**
+     * Commands for these keys may reach another server from now on, which lacks the last writes. A client cannot tell a
+     * failover behind one address from a reconnect, so this is reported for both.
+     */
+    default void mayHaveLostWrites(Predicate<String> keysOnTheWire) {
+    }
+
+    /** The server of these keys was deposed, and may have confirmed leases that its successor never heard of. */
     default void primaryReplaced(Predicate<String> keysOnTheWire) {
     }
 

@@ -17,12 +17,14 @@ import io.redislock.reactor.internal.time.Time;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.ObjIntConsumer;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import reactor.core.CoreSubscriber;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
@@ -35,6 +37,7 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
 
     private final Map<String, LockEntry> entries = new ConcurrentHashMap<>();
     private final WaitEnvironment environment;
+    private volatile @Nullable Leases watchedLeases;
 
     public LockTable(LockStore store, Time clock, Closing closing, Admission admission, Signals signals) {
         this.environment = new WaitEnvironment(store, clock, clock.nanoTime(), closing, admission, signals,
@@ -148,6 +151,12 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
 
     // ---- the server -----------------------------------------------------------------------------------------------
 
+    /** Begins to hear from the store, also for the leases that have left the table. To be called once. */
+    public void watch(Leases leases) {
+        watchedLeases = leases;
+        environment.store().watch(this);
+    }
+
     @Override
     public boolean isAwaited(String keyOnTheWire) {
         return waitersFor(keyOnTheWire) > 0;
@@ -175,6 +184,11 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
     @Override
     public void unwatched(Predicate<String> keysOnTheWire) {
         of(keysOnTheWire).forEach(LockEntry::unwatched);
+    }
+
+    @Override
+    public void mayHaveLostWrites(Predicate<String> keysOnTheWire) {
+        Objects.requireNonNull(watchedLeases, "watched").replayReleases(keysOnTheWire);
     }
 
     @Override

@@ -67,12 +67,14 @@ public final class ClusterConnections implements Connections {
             () -> Optional.ofNullable(this.watcher).ifPresent(told -> told.unwatched(this::isMigrating)));
     private final AtomicBoolean askingRefused = new AtomicBoolean();
     private volatile @Nullable KeyWatcher watcher;
+    private volatile Set<String> lastMasters;
     private volatile boolean closed;
 
     /** @param connecting opens a connection to a master, which a cancel closes */
     ClusterConnections(SlotMap slots, ClusterNodes nodes, String unusedKey,
             Function<Endpoint, Mono<StatefulRedisConnection<String, String>>> connecting) {
         this.slots = slots;
+        this.lastMasters = slots.masters();
         this.nodes = nodes;
         this.unusedKey = unusedKey;
         this.connecting = connecting;
@@ -221,7 +223,12 @@ public final class ClusterConnections implements Connections {
         KeyWatcher told = watcher;
         if (told != null && !moved.isEmpty()) {
             told.mayHaveChanged(key -> moved.get(slotOf(key)));
+            told.mayHaveLostWrites(key -> moved.get(slotOf(key)));
         }
+        Set<String> present = slots.masters();
+        lastMasters.stream().filter(master -> !present.contains(master))
+                .forEach(master -> LOG.info("Leaving the primary at {}: other nodes have its slots", master));
+        lastMasters = present;
     }
 
     /** A further connection to a master, if it still has slots or is importing its first one. */

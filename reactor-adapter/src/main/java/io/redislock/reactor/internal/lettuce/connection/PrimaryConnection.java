@@ -15,6 +15,7 @@ import io.redislock.reactor.internal.overload.Window;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Deadlines;
+import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
 import java.io.IOException;
 import java.net.SocketAddress;
@@ -22,6 +23,7 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
@@ -49,6 +51,8 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     private static final String NO_CONNECTION = "there is no connection";
 
+    private static final Log LOG = Log.of(PrimaryConnection.class);
+
     private final ConnectionMonitor monitor;
     private final Deadlines timeouts = new Deadlines(Time.SYSTEM);
     private final Window window;
@@ -56,6 +60,8 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     private final Queue<StoreCommand<?>> parked = new ConcurrentLinkedQueue<>();
     /** Only where the client may drop commands. */
     private final @Nullable DroppedCommands dropped;
+    /** Where the last socket led, until the log has said that this server was left. */
+    private final AtomicReference<@Nullable SocketAddress> lastAddress = new AtomicReference<>();
     private volatile Session session = new Session(new Outbox(this, null));
     private volatile @Nullable Tracking tracking;
     /** Only a replacement helps: this server answers, but accepts no writes. */
@@ -348,6 +354,8 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     /** Sentinel has replaced this server. Acquisitions are held off, unless it has stopped answering and granting. */
     void leaveDeposed(Duration holdOff) {
+        lastAddress.set(null);
+        LOG.info("Leaving the primary at {}: Sentinel has replaced it", remoteAddress());
         if (isConnected() && heldOff == null) {
             Mono<Long> wait = Time.SYSTEM.delay(holdOff).doOnNext(over -> heldOff = null).cache();
             heldOff = wait;
@@ -376,11 +384,20 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     /** There is a connection that may lead to a primary, a new one or the old one again. */
     private void serves() {
         found();
+        logChangeOfAddress();
         switchTrackingOn();
         if (dropped != null) {
             dropped.connected();
         }
         sendParked();
+    }
+
+    private void logChangeOfAddress() {
+        SocketAddress present = remoteAddress();
+        SocketAddress last = present == null ? null : lastAddress.getAndSet(present);
+        if (last != null && !last.equals(present)) {
+            LOG.info("Leaving the primary at {}: the new connection leads to {}", last, present);
+        }
     }
 
     private void sendParked() {

@@ -74,6 +74,7 @@ final class Tracking implements PushListener {
             fallback.stop();
             watcher.mayHaveChanged(keys);
         }));
+        watcher.mayHaveLostWrites(keys);
     }
 
     void disconnected() {
@@ -96,6 +97,7 @@ final class Tracking implements PushListener {
             keys.forEach(key -> watcher.changed(String.valueOf(key)));
         } else {
             watcher.mayHaveChanged(keys); // FLUSHALL and FLUSHDB push null instead of keys
+            watcher.mayHaveLostWrites(keys); // so does a demoted primary that drops its data for its successor's
         }
     }
 

@@ -1,0 +1,133 @@
+package io.redislock.reactor.topology;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.lettuce.core.ClientOptions;
+import io.lettuce.core.KillArgs;
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.protocol.CommandType;
+import io.lettuce.core.protocol.ProtocolVersion;
+import io.redislock.LockOptions;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.LocksFixture;
+import io.redislock.reactor.support.LoggedLines;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.FaultProxy;
+import io.redislock.testsupport.RedisCluster;
+import io.redislock.testsupport.RedisNode;
+import io.redislock.testsupport.RedisServer;
+import io.redislock.testsupport.ReplicatedRedis;
+import io.redislock.testsupport.Sentinels;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
+import reactor.core.publisher.Flux;
+
+/** A replica is promoted that has some locks and lacks their releases. Their holder makes no further call. */
+class LostReleaseTest {
+
+    private static final LockOptions HOUR = LocksFixture.PATIENT.expiry(Duration.ofHours(1));
+    private static final String[] KEYS = {"{a}plain", "{a}read", "{a}permit"};
+
+    @RegisterExtension
+    final Deployment deployment = new Deployment();
+
+    @ParameterizedTest
+    @EnumSource(ProtocolVersion.class)
+    void releasesFollowAFailoverBehindOneAddress(ProtocolVersion protocol) {
+        ReplicatedRedis redis = deployment.own(ReplicatedRedis.start(1));
+        RedisNode replica = redis.nodes().get(1);
+        FaultProxy address = deployment.own(FaultProxy.to(redis.primary()));
+        RedisClient client = deployment.own(RedisClient.create(address.uri()));
+        client.setOptions(ClientOptions.builder().protocolVersion(protocol).build());
+        releaseUnreplicated(deployment.locks(ReactiveRedisLocks.builder(client)), redis.primary(), replica);
+
+        replica.promote();
+        address.leadTo(replica);
+        address.cut();
+
+        awaitReleases(replica);
+    }
+
+    @Test
+    void releasesFollowAPrimaryThatIsDemotedAndKeepsItsClients() {
+        ReplicatedRedis redis = deployment.own(ReplicatedRedis.start(1));
+        RedisNode old = redis.primary();
+        RedisNode replica = redis.nodes().get(1);
+        releaseUnreplicated(deployment.locks(RedisURI.create(old.uri()), RedisURI.create(replica.uri())), old, replica);
+
+        assertReleasesFollow(old, replica, () -> {
+            replica.promote();
+            old.replicaOf(replica);
+        });
+    }
+
+    @Test
+    @Tag("slow")
+    void releasesFollowSentinel() {
+        ReplicatedRedis redis = deployment.own(ReplicatedRedis.start(1));
+        Sentinels sentinels = deployment.own(Sentinels.watch(redis));
+        RedisNode replica = redis.nodes().get(1);
+        releaseUnreplicated(deployment.locks(RedisURI.create(sentinels.uri())), redis.primary(), replica);
+
+        assertReleasesFollow(redis.primary(), replica, sentinels::failover);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    @Tag("slow")
+    void releasesFollowTheSlotsOfACluster(boolean masterDies) {
+        RedisCluster cluster = deployment.own(RedisCluster.start());
+        EmbeddedRedis old = cluster.masterOf(KEYS[0]);
+        EmbeddedRedis replica = cluster.replicaOf(old);
+        releaseUnreplicated(deployment.locks(cluster), old, replica);
+
+        assertReleasesFollow(old, replica, () -> {
+            if (masterDies) {
+                old.kill();
+            }
+            deployment.run(replica, CommandType.CLUSTER, "FAILOVER TAKEOVER");
+        });
+    }
+
+    private void releaseUnreplicated(ReactiveRedisLocks locks, RedisServer primary, RedisServer replica) {
+        List<RedisLock> held = Flux.concat(locks.acquireOrFail(KEYS[0], HOUR),
+                locks.acquireOrFail(KEYS[1], HOUR.readLock()), locks.acquireOrFail(KEYS[2], HOUR.permits(2)))
+                .collectList().block(Await.PATIENCE);
+        Await.until("the replica has the locks", () -> locksOn(replica) == KEYS.length);
+        deployment.run(primary, CommandType.ACL, "SETUSER default -psync -sync");
+        deployment.at(primary).clientKill(KillArgs.Builder.typeSlave());
+
+        held.forEach(lock -> assertThat(lock.release().block(Await.PATIENCE)).isTrue());
+        Deployment.assertLockWorks(locks, KEYS[0]); // so the release that matters is not the last of its key
+        assertThat(locksOn(replica)).isEqualTo(KEYS.length);
+    }
+
+    private void assertReleasesFollow(RedisServer old, RedisServer promoted, Runnable failover) {
+        try (LoggedLines log = new LoggedLines()) {
+            failover.run();
+
+            awaitReleases(promoted);
+            Await.until("the change is logged", () -> !log.with("Leaving the primary").isEmpty());
+            assertThat(log.with("Leaving the primary")).singleElement().asString().contains(":" + old.port() + ": ");
+            assertThat(log.with("{a}")).isEmpty();
+        }
+    }
+
+    private void awaitReleases(RedisServer promoted) {
+        Await.until("the new primary has the releases", () -> locksOn(promoted) == 0);
+    }
+
+    /** Unlike EXISTS, SCAN is not redirected by the replica of a Cluster. */
+    private long locksOn(RedisServer server) {
+        return deployment.at(server).scan().getKeys().stream().filter(List.of(KEYS)::contains).count();
+    }
+}
