@@ -93,7 +93,7 @@ public final class Endpoint {
             String unusedKey, Duration limit) {
         return opening.timed().flatMap(opened -> within(limit, WriteProbe.run(commands(opened.get()), unusedKey))
                 .onErrorMap(RedisCommandExecutionException.class,
-                        refusal -> new RedisConnectionException(name() + " refuses writes", refusal))
+                        refusal -> new RedisConnectionException(nameOf(uri) + " refuses writes", refusal))
                 .doOnError(failure -> close(opened.get()))
                 .thenReturn(opened.get())
                 .timed()
@@ -117,12 +117,12 @@ public final class Endpoint {
 
     private <T> Mono<T> within(Duration limit, Mono<T> reply) {
         return reply.timeout(limit, Mono.error(() ->
-                new RedisCommandTimeoutException(name() + " did not answer within " + limit.toMillis() + " ms")),
+                new RedisCommandTimeoutException(nameOf(uri) + " did not answer within " + limit.toMillis() + " ms")),
                 Time.SYSTEM.timers());
     }
 
     /** Not {@code RedisURI.toString()}, which blocks until it has the credentials. */
-    private String name() {
+    static String nameOf(RedisURI uri) {
         if (uri.getSentinelMasterId() != null) {
             return "The primary of " + WireText.shown(uri.getSentinelMasterId());
         }

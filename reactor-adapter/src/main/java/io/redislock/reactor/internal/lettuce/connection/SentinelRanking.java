@@ -2,8 +2,6 @@ package io.redislock.reactor.internal.lettuce.connection;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
-import io.lettuce.core.codec.StringCodec;
-import io.lettuce.core.sentinel.api.StatefulRedisSentinelConnection;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.operator.Stragglers;
 import io.redislock.reactor.internal.time.Time;
@@ -87,18 +85,8 @@ final class SentinelRanking {
         return ranked;
     }
 
-    Mono<StatefulRedisSentinelConnection<String, String>> connect(RedisURI sentinel, Duration limit) {
-        RedisURI address = Endpoint.copy(uri, List.of(sentinel), limit);
-        return Endpoint.closedOnCancel(StatefulRedisSentinelConnection::closeAsync, null,
-                () -> Dialing.connect(client, address, () -> client.connectSentinelAsync(StringCodec.UTF8, address)));
-    }
-
-    @SuppressWarnings("deprecation") // the successor of reactive() needs Lettuce 7.8
     private Mono<RedisURI> ask(RedisURI sentinel, Duration limit) {
-        return Mono.usingWhen(connect(sentinel, limit),
-                        connection -> connection.reactive().master(uri.getSentinelMasterId())
-                                .timeout(limit, Time.SYSTEM.timers()),
-                        connection -> Mono.fromRunnable(connection::closeAsync)) // which may never end
+        return SentinelConnection.using(client, uri, sentinel, limit, SentinelConnection::report).singleOrEmpty()
                 .doOnNext(master -> {
                     reports.put(sentinel, master);
                     latest = reports.values().stream().max(Comparator.comparingLong(SentinelRanking::epochOf));

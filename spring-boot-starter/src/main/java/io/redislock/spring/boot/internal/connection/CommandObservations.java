@@ -8,7 +8,7 @@ import io.micrometer.observation.Observation;
 import io.micrometer.observation.ObservationPredicate;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
-import io.redislock.reactor.internal.lettuce.connection.SentinelWatch;
+import io.redislock.reactor.internal.lettuce.connection.SentinelCommand;
 import java.util.function.Supplier;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
@@ -43,6 +43,6 @@ public record CommandObservations(boolean enabled) implements ObservationPredica
         Object sent = context instanceof LettuceObservationContext lettuce && lettuce.hasCommand()
                 ? CommandWrapper.unwrap(lettuce.getRequiredCommand()) : null;
         return sent instanceof StoreCommand<?> command ? enabled && !command.isHelper()
-                : !(sent instanceof SentinelWatch.Poll);
+                : !(sent instanceof SentinelCommand);
     }
 }

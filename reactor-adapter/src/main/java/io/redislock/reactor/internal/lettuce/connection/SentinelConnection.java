@@ -1,0 +1,119 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import io.lettuce.core.RedisChannelHandler;
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisConnectionStateListener;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.codec.StringCodec;
+import io.lettuce.core.output.CommandOutput;
+import io.lettuce.core.output.MapOutput;
+import io.lettuce.core.output.ValueListOutput;
+import io.redislock.reactor.internal.time.Time;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.SocketAddress;
+import java.net.UnknownHostException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Function;
+import java.util.stream.Stream;
+import org.reactivestreams.Publisher;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+
+/**
+ * A connection to one Sentinel, whose failures are signalled and never logged.
+ *
+ * <p>Lettuce warns of every failed attempt to open a Sentinel connection, and of failed reconnects of any kind. So this
+ * is a plain connection, and it ends with its socket.
+ */
+final class SentinelConnection implements RedisConnectionStateListener {
+
+    private final StatefulRedisConnection<String, String> connection;
+    private final String primary;
+    private final Duration limit;
+
+    private SentinelConnection(StatefulRedisConnection<String, String> connection, String primary, Duration limit) {
+        this.connection = connection;
+        this.primary = primary;
+        this.limit = limit;
+        connection.addListener(this);
+    }
+
+    /**
+     * Connects, and closes the connection when its use has ended.
+     *
+     * @param uri of the primary, which lists this Sentinel
+     * @param limit for connecting, and for each question
+     */
+    static <T> Flux<T> using(RedisClient client, RedisURI uri, RedisURI sentinel, Duration limit,
+            Function<SentinelConnection, Publisher<T>> use) {
+        Mono<StatefulRedisConnection<String, String>> connecting = Endpoint.closedOnCancel(() -> {
+            RedisURI address = addressOf(uri, sentinel, limit);
+            return Dialing.connect(client, address, () -> client.connectAsync(StringCodec.UTF8, address));
+        });
+        return Flux.usingWhen(connecting,
+                opened -> use.apply(new SentinelConnection(opened, uri.getSentinelMasterId(), limit)),
+                opened -> Mono.fromRunnable(() -> Endpoint.close(opened))); // not awaited, since it may never end
+    }
+
+    /** As in Lettuce, a Sentinel has its own credentials and TLS settings, but is told the names in the main URI. */
+    private static RedisURI addressOf(RedisURI uri, RedisURI sentinel, Duration limit) {
+        RedisURI address = RedisURI.builder(sentinel).withDatabase(0).withTimeout(limit).build();
+        address.setClientName(uri.getClientName());
+        if (uri.getLibraryName() != null) {
+            address.setLibraryName(uri.getLibraryName());
+        }
+        address.setLibraryVersion(uri.getLibraryVersion());
+        return address;
+    }
+
+    /** The reply to {@code SENTINEL MASTER}. */
+    Mono<Map<String, String>> report() {
+        return inTime(Mono.defer(() -> ask("MASTER", new MapOutput<>(StringCodec.UTF8))));
+    }
+
+    /** The sockets that Lettuce could open for the primary that this Sentinel names; empty if it names none. */
+    Mono<List<SocketAddress>> primaryAddresses() {
+        return inTime(Mono.defer(() -> ask("GET-MASTER-ADDR-BY-NAME", new ValueListOutput<>(StringCodec.UTF8)))
+                .filter(named -> named.size() == 2)
+                .flatMap(named -> Dialing.prepare(() -> resolve(named.get(0), Integer.parseInt(named.get(1))))));
+    }
+
+    boolean isOpen() {
+        return connection.isOpen();
+    }
+
+    @Override
+    public void onRedisDisconnected(RedisChannelHandler<?, ?> handler) {
+        Endpoint.close(connection);
+    }
+
+    private <T> Mono<T> ask(String question, CommandOutput<String, String, T> output) {
+        SentinelCommand<T> command = new SentinelCommand<>(question, primary, output);
+        connection.dispatch(command);
+        return command.reply();
+    }
+
+    /** A failure passes the timeout as a value, because Reactor logs an error that comes too late. */
+    private <T> Mono<T> inTime(Mono<T> answer) {
+        return answer.materialize()
+                .timeout(limit, Mono.error(() -> new TimeoutException("No answer within " + limit.toMillis() + " ms")),
+                        Time.SYSTEM.timers())
+                .dematerialize();
+    }
+
+    /** May block. */
+    private List<SocketAddress> resolve(String host, int port) throws UnknownHostException {
+        SocketAddress mapped = connection.getResources().socketAddressResolver().resolve(RedisURI.create(host, port));
+        if (!(mapped instanceof InetSocketAddress inet)) {
+            return List.of(mapped);
+        }
+        return Stream.of(InetAddress.getAllByName(inet.getHostString()))
+                .<SocketAddress>map(each -> new InetSocketAddress(each, inet.getPort()))
+                .toList();
+    }
+}

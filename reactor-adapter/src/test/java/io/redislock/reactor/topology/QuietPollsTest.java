@@ -1,0 +1,115 @@
+package io.redislock.reactor.topology;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.resource.ClientResources;
+import io.lettuce.core.tracing.MicrometerTracing;
+import io.micrometer.observation.ObservationRegistry;
+import io.redislock.LockLoss;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.LoggedLines;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.FaultProxy;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+
+/** What an operator sees of the polls of the Sentinels while the primary is healthy. */
+class QuietPollsTest {
+
+    @RegisterExtension
+    final Deployment deployment = new Deployment();
+
+    private final EmbeddedRedis primary = deployment.own(EmbeddedRedis.start());
+    private final AtomicInteger polls = new AtomicInteger();
+
+    @Test
+    void pollsHaveNoSpans() {
+        AtomicInteger spans = new AtomicInteger();
+        ObservationRegistry registry = ObservationRegistry.create();
+        registry.observationConfig().observationHandler(context -> spans.incrementAndGet() > 0);
+        ClientResources traced =
+                deployment.resources(ClientResources.builder().tracing(new MicrometerTracing(registry, "redis")));
+        RedisClient client = deployment.own(RedisClient.create(traced, uri(counted(sentinel(primary, 1)))));
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client));
+        locks.query("key").block(Await.PATIENCE);
+        awaitPolls(1);
+        assertThat(spans.getAndSet(0)).as("the spans of other commands").isPositive();
+
+        awaitPolls(2);
+
+        assertThat(spans).hasValue(0);
+    }
+
+    @Test
+    void pollsUseTheSentinelsPasswordAndTheClientsNameButNoDatabase() {
+        EmbeddedRedis sentinel = deployment.own(EmbeddedRedis.start("requirepass watch",
+                "sentinel monitor main " + primary.host() + " " + primary.port() + " 2"));
+        RedisURI address = RedisURI.Builder.redis(sentinel.host(), sentinel.port()).withPassword("watch".toCharArray())
+                .withDatabase(3).build();
+        var admin = deployment.own(RedisClient.create()).connectSentinel(address).sync();
+
+        deployment.locks(RedisURI.builder().withSentinelMasterId("main").withSentinel(address).withDatabase(3)
+                .withClientName("shop").build());
+
+        Await.until("a named connection lasts", () -> admin.clientList().matches("(?s).*name=shop age=[1-9].*"));
+    }
+
+    @Test
+    @Tag("slow")
+    void aDeadAndAFrozenSentinelGetOneWarningEachAndAreHeardWhenTheyReturn() {
+        EmbeddedRedis dying = sentinel(primary, 1);
+        FaultProxy dead = counted(dying);
+        FaultProxy frozen = counted(sentinel(primary, 1));
+        RedisLock held = deployment.locks(uri(dead, frozen, counted(sentinel(primary, 1))))
+                .acquireOrFail("held").block(Await.PATIENCE);
+        awaitPolls(6);
+        try (LoggedLines log = new LoggedLines()) {
+            long before = frozen.accepted();
+
+            dying.kill();
+            frozen.blackhole(true);
+            Await.until("a poll and a handshake have timed out", () -> frozen.accepted() >= before + 2);
+
+            assertThat(log.with("ERROR")).isEmpty();
+            assertThat(log.with("WARN")).satisfiesExactlyInAnyOrder(
+                    line -> assertThat(line).contains(dead.port() + " cannot be polled"),
+                    line -> assertThat(line).contains(frozen.port() + " cannot be polled"));
+
+            dead.leadTo(sentinel(deployment.own(EmbeddedRedis.start()), 2));
+
+            assertThat(held.lost().block(Await.PATIENCE)).isEqualTo(LockLoss.DELETED);
+            Await.until("its return is logged", () -> log.with(dead.port() + " answers again").size() == 1);
+        }
+    }
+
+    private void awaitPolls(int count) {
+        int before = polls.get();
+        Await.until("the Sentinels are polled", () -> polls.get() >= before + count);
+    }
+
+    private EmbeddedRedis sentinel(EmbeddedRedis named, int epoch) {
+        return deployment.own(EmbeddedRedis.start("sentinel monitor main " + named.host() + " " + named.port() + " 2",
+                "sentinel config-epoch main " + epoch));
+    }
+
+    private FaultProxy counted(EmbeddedRedis sentinel) {
+        FaultProxy front = deployment.own(FaultProxy.to(sentinel));
+        front.answerWithError("", false,
+                command -> command.startsWith("SENTINEL MASTER") && polls.incrementAndGet() < 0);
+        return front;
+    }
+
+    private static RedisURI uri(FaultProxy... sentinels) {
+        RedisURI.Builder uri = RedisURI.builder().withSentinelMasterId("main");
+        for (FaultProxy sentinel : sentinels) {
+            uri.withSentinel(sentinel.host(), sentinel.port());
+        }
+        return uri.build();
+    }
+}
