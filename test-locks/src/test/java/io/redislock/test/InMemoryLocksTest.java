@@ -74,6 +74,19 @@ class InMemoryLocksTest {
     }
 
     @Test
+    void callerAfterAResetStartsANewFlight() {
+        VirtualTimeScheduler.reset(); // only in real time is a loss announced on another thread
+        for (int round = 0; round < 300; round++) {
+            InMemoryLocks shared = new InMemoryLocks();
+            shared.singleFlight("key", Mono.empty(), lock -> Mono.never()).onErrorComplete().subscribe();
+
+            shared.reset();
+
+            assertThat(shared.singleFlight("key", Mono.empty(), lock -> Mono.just("new")).block()).isEqualTo("new");
+        }
+    }
+
+    @Test
     void thousandsOfCallersGetABusyLockOneAfterTheOther() {
         locks.makeBusy("key");
         Flux.range(0, 5_000).flatMap(caller -> locks.withLock("key", lock -> Mono.just(caller)), 5_000)

@@ -4,12 +4,14 @@ import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.LockState;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.work.Evictable;
 import io.redislock.reactor.internal.work.WorkContext;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.OptionalLong;
 import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
+import reactor.util.context.ContextView;
 
 /** A handle whose release ends the observation of the lease. */
 record ObservedLock(RedisLock lock, LockObservation lease) implements RedisLock, WorkContext {
@@ -21,11 +23,13 @@ record ObservedLock(RedisLock lock, LockObservation lease) implements RedisLock,
 
     @Override
     public Mono<Boolean> release() {
-        return lock.release().doOnTerminate(this::ended).doOnCancel(this::ended);
+        return lock.release().transformDeferredContextual((release, holder) ->
+                release.doOnTerminate(() -> ended(holder)).doOnCancel(() -> ended(holder)));
     }
 
-    private void ended() {
-        lock.loss().ifPresentOrElse(loss -> lease.end("lost", new LockLostException(key(), loss, isRevoked())),
+    private void ended(ContextView holder) {
+        lock.loss().filter(loss -> !Evictable.expects(holder, loss)).ifPresentOrElse(
+                loss -> lease.end("lost", new LockLostException(key(), loss, isRevoked())),
                 () -> lease.end("released", null));
     }
 

@@ -8,6 +8,7 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.composed.WaitBudget;
 import io.redislock.reactor.internal.work.BlockedThread;
 import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.Evictable;
 import io.redislock.reactor.internal.work.GuardedWork;
 import java.time.Duration;
 import java.util.LinkedHashSet;
@@ -78,6 +79,11 @@ final class Flight<T> {
      * @throws LockUnavailableException if too many calls are pending
      */
     boolean join(Passenger<T> caller) {
+        RedisLock held = lock;
+        if (held != null && !held.isAcquired()) {
+            close(); // the loss is announced on another thread, and must not fail a caller that comes after it
+            return false;
+        }
         Disposable pending = caller.admit(key, size());
         if (!add(caller)) {
             pending.dispose();
@@ -165,7 +171,8 @@ final class Flight<T> {
 
     private void failed(Throwable failure) {
         RedisLock held = lock;
-        if (!end(errors(failure)) && held != null) {
+        // The load of a cache entry goes on without its lock, so nothing has failed there.
+        if (!end(errors(failure)) && held != null && !Evictable.isMarked(first.context())) {
             GuardedWork.logUnawaited(held, failure);
         }
     }

@@ -8,6 +8,7 @@ import io.redislock.internal.protocol.Sharing;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.time.Log;
+import io.redislock.reactor.internal.work.Evictable;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
@@ -280,13 +281,20 @@ public final class HeldLease extends OwnedLease {
         if (reason != LockLoss.CLOSED || !holders().isOnlyATerm()) {
             logLoss(reason, heldFor);
         }
-        if (!wasRevokedBeforeItsEnd()) {
+        if (wasRevokedBeforeItsEnd()) {
+            return;
+        }
+        if (Evictable.expects(context(), reason)) {
+            signals().listener().released(options().name(), key(), heldFor);
+        } else {
             signals().listener().lost(options().name(), key(), reason, heldFor);
         }
     }
 
     void logLoss(LockLoss reason, Duration heldFor) {
-        LOG.warn("The lock {} was lost after {} ms: {}", WireText.shown(key()), heldFor.toMillis(), reason);
+        if (!Evictable.expects(context(), reason)) {
+            LOG.warn("The lock {} was lost after {} ms: {}", WireText.shown(key()), heldFor.toMillis(), reason);
+        }
     }
 
     // ---- parts ----------------------------------------------------------------------------------------------------

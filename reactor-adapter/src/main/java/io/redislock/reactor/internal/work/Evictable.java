@@ -1,0 +1,39 @@
+package io.redislock.reactor.internal.work;
+
+import io.redislock.LockLoss;
+import io.redislock.reactor.RedisLock;
+import reactor.util.context.Context;
+import reactor.util.context.ContextView;
+
+/**
+ * Marks, in the context of an acquisition, a lock that others delete on purpose, as the starter does when a cache entry
+ * is evicted. The holder cannot tell that from any other deletion. Its work still ends as after a loss, but the log,
+ * the listeners and the observations see a release.
+ */
+public final class Evictable {
+
+    private Evictable() {
+    }
+
+    public static Context mark(Context acquisition) {
+        return acquisition.put(Evictable.class, true);
+    }
+
+    public static boolean isMarked(ContextView acquisition) {
+        return acquisition.hasKey(Evictable.class);
+    }
+
+    /** Whether this loss is an ordinary end for a lock that was acquired in this context. */
+    public static boolean expects(ContextView acquisition, LockLoss loss) {
+        return isDeletion(loss) && isMarked(acquisition);
+    }
+
+    public static boolean wasDeleted(RedisLock lock) {
+        return lock.loss().filter(Evictable::isDeletion).isPresent();
+    }
+
+    /** The next holder may have taken the key before the last one looks. */
+    private static boolean isDeletion(LockLoss loss) {
+        return loss == LockLoss.DELETED || loss == LockLoss.TAKEN_OVER;
+    }
+}
