@@ -13,6 +13,7 @@ import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.CallerTrace;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.Deadlines;
 import java.time.Duration;
@@ -139,7 +140,13 @@ final class Batches {
 
         void sendAlone() {
             call.update(Mono.defer(alone).contextWrite(context).subscribe(
-                    answer -> Steps.run(() -> outcome.tryEmitValue(answer)), outcome::tryEmitError));
+                    answer -> signal(() -> outcome.tryEmitValue(answer)),
+                    failure -> signal(() -> outcome.tryEmitError(failure))));
+        }
+
+        /** The answer arrives in the trace of whoever has sent the batch. */
+        void signal(Runnable step) {
+            Steps.run(CallerTrace.bound(context, step));
         }
 
         void answered(Answer<?> whole, int index) {
@@ -238,7 +245,7 @@ final class Batches {
 
         private void tell(ObjIntConsumer<Command<?>> outcome) {
             IntStream.range(0, commands.size())
-                    .forEach(index -> Steps.run(() -> outcome.accept(commands.get(index), index)));
+                    .forEach(index -> commands.get(index).signal(() -> outcome.accept(commands.get(index), index)));
         }
     }
 }

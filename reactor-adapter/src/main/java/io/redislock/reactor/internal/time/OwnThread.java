@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.time;
 
+import java.util.Objects;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
@@ -16,8 +17,14 @@ import reactor.core.scheduler.Schedulers;
  *
  * <p>Not {@code Schedulers.newSingle}, which a scheduler factory replaces and whose tasks run the application's hooks.
  * Nor an executor with an idle timeout, because BlockHound would report that wait.
+ *
+ * <p>A task may serve many callers, so it must not inherit the trace of the one that has scheduled it. Tracing agents
+ * rewrite the JDK's executors to pass that on, except to periodic tasks. So each task is periodic, and cancels itself.
  */
 final class OwnThread implements Scheduler {
+
+    /** Never elapses. */
+    private static final long PERIOD = 1;
 
     private final String name;
     private final boolean mayBlock;
@@ -41,18 +48,13 @@ final class OwnThread implements Scheduler {
             executor = new ScheduledThreadPoolExecutor(1, loop -> newThread("", loop));
             executor.setRemoveOnCancelPolicy(true);
         }
-        Future<?> scheduled = executor.schedule(() -> {
-            run(task);
-            if (!retained.getAsBoolean()) {
-                endIfIdle();
-            }
-        }, delay, unit);
-        return () -> cancel(scheduled);
+        Once once = new Once(task);
+        once.scheduled = executor.scheduleWithFixedDelay(once, delay, PERIOD, unit);
+        return once;
     }
 
-    private void cancel(Future<?> scheduled) {
-        scheduled.cancel(false);
-        endIfUnused();
+    private void cancel(Once task) {
+        task.scheduled().cancel(false);
     }
 
     @Override
@@ -104,6 +106,38 @@ final class OwnThread implements Scheduler {
     @Override
     public String toString() {
         return name;
+    }
+
+    private final class Once implements Runnable, Disposable {
+
+        private final Runnable task;
+        /** Guarded by the thread's monitor, because the task may start before it is set. */
+        private @Nullable Future<?> scheduled;
+
+        Once(Runnable task) {
+            this.task = task;
+        }
+
+        @Override
+        public void run() {
+            cancel(this);
+            OwnThread.run(task);
+            if (!retained.getAsBoolean()) {
+                endIfIdle();
+            }
+        }
+
+        @Override
+        public void dispose() {
+            cancel(this);
+            endIfUnused();
+        }
+
+        private Future<?> scheduled() {
+            synchronized (OwnThread.this) {
+                return Objects.requireNonNull(scheduled, "scheduled");
+            }
+        }
     }
 
     private static final class NonBlockingThread extends Thread implements NonBlocking {

@@ -14,6 +14,7 @@ import io.redislock.reactor.internal.overload.Admission;
 import io.redislock.reactor.internal.store.Outages.Call;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.time.CallerTrace;
 import io.redislock.reactor.internal.work.CallContext;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -173,14 +174,14 @@ abstract class Caller {
 
     /** Stays on the event loop even if that is busy, because the lease is not renewed until the subscriber has it. */
     void granted(HeldLease lease) {
-        environment.signals().signalPromptly(() -> {
+        environment.signals().signalPromptly(inOwnTrace(() -> {
             reportRecorded();
             listener().acquired(options.name(), key.name(), waited(), attempts);
             lease.begin(context()); // after the event, because the lease may be reported as lost from here on
             waitEnded();
             subscriber().onNext(lease);
             subscriber().onComplete();
-        });
+        }));
     }
 
     /**
@@ -221,10 +222,15 @@ abstract class Caller {
     }
 
     private void signal(Runnable outcome) {
-        environment.signals().signal(key, () -> {
+        environment.signals().signal(key, inOwnTrace(() -> {
             reportRecorded();
             outcome.run();
-        });
+        }));
+    }
+
+    /** For the listeners: the event that ends a wait is often another caller's. */
+    private Runnable inOwnTrace(Runnable signal) {
+        return subscriber == null ? signal : CallerTrace.bound(context(), signal);
     }
 
     private void reportRecorded() {

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.work;
 
+import io.redislock.reactor.internal.time.CallerTrace;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -13,7 +14,8 @@ import reactor.util.context.Context;
 
 /**
  * The last operator of every call. One caller's command can end another's wait, so a signal may arise on any caller's
- * thread. It is delivered with the {@link BlockedThread} that was current at its own subscription, usually none.
+ * thread. It is delivered with the {@link BlockedThread} that was current at its own subscription, usually none,
+ * and in its own {@link CallerTrace}.
  *
  * <p>Passes every signal on, even after a cancel, so it cannot drop a lock.
  */
@@ -21,13 +23,21 @@ public final class CallerSignals<T> implements CoreSubscriber<T>, Subscription {
 
     private final CoreSubscriber<? super T> actual;
     private final @Nullable BlockedThread caller = BlockedThread.current();
+    private final @Nullable CallerTrace trace;
+    private final boolean scheduled;
     private final Context context;
     private Subscription upstream = Operators.emptySubscription();
 
     CallerSignals(CoreSubscriber<? super T> actual) {
+        this(actual, null, false);
+    }
+
+    private CallerSignals(CoreSubscriber<? super T> actual, @Nullable CallerTrace trace, boolean scheduled) {
         this.actual = actual;
-        this.context = caller == null ? actual.currentContext()
-                : actual.currentContext().put(BlockedThread.class, caller);
+        this.trace = trace;
+        this.scheduled = scheduled;
+        Context own = trace == null ? actual.currentContext() : actual.currentContext().put(CallerTrace.class, trace);
+        this.context = caller == null ? own : own.put(BlockedThread.class, caller);
     }
 
     /** @param scheduler where signals are delivered; {@code null} for the thread on which they arise */
@@ -41,13 +51,15 @@ public final class CallerSignals<T> implements CoreSubscriber<T>, Subscription {
      */
     public static <T> Mono<T> of(@Nullable Scheduler configured, @Nullable String key,
             Function<@Nullable Scheduler, Mono<T>> call) {
-        return new Mono<>() {
+        return new AssembledMono<T>() {
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
-                CallerSignals<T> signals = new CallerSignals<>(actual);
+                // Micrometer has only a schedule hook, and needs no help: its trace travels in the context.
+                CallerTrace trace = isHooked() ? CallerTrace.capture() : null;
+                CallerSignals<T> signals = new CallerSignals<>(actual, trace, configured != null);
                 call.apply(configured == null ? null : signals.inPlaceOf(configured, key)).subscribe(signals);
             }
-        };
+        }.assembled();
     }
 
     private Scheduler inPlaceOf(Scheduler configured, @Nullable String key) {
@@ -94,7 +106,13 @@ public final class CallerSignals<T> implements CoreSubscriber<T>, Subscription {
     private <S> void deliver(BiConsumer<CoreSubscriber<? super T>, S> signal, S argument) {
         BlockedThread before = BlockedThread.bind(caller);
         try {
-            signal.accept(actual, argument);
+            if (trace == null) {
+                signal.accept(actual, argument);
+            } else if (scheduled) {
+                trace.runOnPooledThread(() -> signal.accept(actual, argument));
+            } else {
+                trace.run(() -> signal.accept(actual, argument));
+            }
         } finally {
             BlockedThread.bind(before);
         }

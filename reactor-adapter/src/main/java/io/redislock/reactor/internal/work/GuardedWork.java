@@ -36,25 +36,25 @@ public final class GuardedWork {
     public static <T> Flux<T> many(Mono<RedisLock> acquisition, LockOptions options,
             Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
         Objects.requireNonNull(work, "work");
-        return new Flux<>() {
+        return new AssembledFlux<T>() {
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
                 // Serialized, because a loss can come while a value is emitted.
                 new WorkSubscriber<T>(Operators.serialize(actual), work, false, options).start(acquisition);
             }
-        };
+        }.assembled();
     }
 
     /** Emits the value after the release. A value that comes after the loss is replaced by the error. */
     public static <T> Mono<T> one(Mono<RedisLock> acquisition, LockOptions options,
             Function<? super RedisLock, ? extends Mono<? extends T>> work) {
         Objects.requireNonNull(work, "work");
-        return new Mono<>() {
+        return new AssembledMono<T>() {
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
                 new WorkSubscriber<T>(actual, work, true, options).start(acquisition);
             }
-        };
+        }.assembled();
     }
 
     /** As {@link #one}, for a function that blocks. */

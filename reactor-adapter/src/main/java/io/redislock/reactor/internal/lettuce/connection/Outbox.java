@@ -12,6 +12,8 @@ import io.redislock.reactor.internal.lettuce.command.RequestQueue;
 import io.redislock.reactor.internal.lettuce.command.Sender;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.loop.LoopWatch;
+import io.redislock.reactor.internal.operator.Steps;
+import io.redislock.reactor.internal.time.CallerTrace;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -19,6 +21,7 @@ import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.util.context.ContextView;
 
@@ -97,14 +100,28 @@ public final class Outbox implements Sender {
 
     /**
      * The trace that the commands of a subscriber belong to, as Lettuce's own reactive commands find it; {@code null}
-     * when the client traces nothing.
+     * when the client traces nothing. An agent finds it on the thread, which may be another caller's at this moment.
+     * It is then looked up as the command is sent, on the event loop, where the {@link CallerTrace} can be restored.
      */
-    @SuppressWarnings("deprecation") // what replaces getTraceContextLater is too new
-    @Nullable TraceContext trace(ContextView subscriber) {
+    @Nullable Supplier<TraceContext> trace(ContextView subscriber) {
         Tracing tracing = connection == null ? Tracing.disabled() : connection.getResources().tracing();
         if (!tracing.isEnabled()) {
             return null;
         }
+        CallerTrace caller = CallerTrace.of(subscriber);
+        if (caller == null) {
+            TraceContext present = presentTrace(tracing, subscriber);
+            return () -> present;
+        }
+        return () -> {
+            TraceContext[] found = {TraceContext.EMPTY};
+            Steps.run(() -> caller.run(() -> found[0] = presentTrace(tracing, subscriber)));
+            return found[0];
+        };
+    }
+
+    @SuppressWarnings("deprecation") // what replaces getTraceContextLater is too new
+    private static TraceContext presentTrace(Tracing tracing, ContextView subscriber) {
         TraceContextProvider provider = subscriber.hasKey(TraceContextProvider.class)
                 ? subscriber.get(TraceContextProvider.class) : tracing.initialTraceContextProvider();
         return provider.getTraceContextLater().contextWrite(subscriber)

@@ -18,6 +18,7 @@ import java.util.Objects;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import java.util.function.Consumer;
 import java.util.function.Function;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
@@ -130,7 +131,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
         private final StoreCall<R, T> call;
         /** Cleared after its signal or a cancel, because Lettuce may keep a withdrawn command until it reconnects. */
         private @Nullable CoreSubscriber<? super Answer<T>> actual;
-        private @Nullable TraceContext trace;
+        private @Nullable Supplier<TraceContext> trace;
         private volatile int phase = CREATED;
         /** The latest one. It is set before the phase is checked, so a timeout or a cancel cannot miss it. */
         private volatile @Nullable StoreCommand<R> command;
@@ -178,7 +179,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
         @Override
         public @Nullable TraceContext trace() {
-            return trace;
+            return trace == null ? null : trace.get();
         }
 
         @Override
