@@ -121,7 +121,8 @@ record CallRules(Scenario scenario, History history) {
 
     private void checkLossIsTold(Call call, Injected loss) {
         boolean tracked = !scenario.has(Feature.NO_TRACKING);
-        if (!loss.fault().losesData() || loss.key() != null && !call.keys.contains(loss.key())
+        boolean losesLease = loss.fault().losesData() && loss.fault() != Fault.FAILOVER; // which keeps the older ones
+        if (!losesLease || loss.key() != null && !call.keys.contains(loss.key())
                 || call.granted > loss.from() || call.workEnded < loss.from()
                 || !tracked && (call.maxHold().isEmpty() || call.outer != null)) {
             return;

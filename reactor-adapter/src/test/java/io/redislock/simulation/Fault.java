@@ -34,10 +34,12 @@ enum Fault {
     REVOKE,
     DELETED_KEY,
     FLUSH,
-    EMPTY_RESTART;
+    EMPTY_RESTART,
+    /** See {@link Failover}. Not drawn with the others, but by {@link Scenario#withFailovers}. */
+    FAILOVER;
 
     boolean losesData() {
-        return this == DELETED_KEY || this == FLUSH || this == EMPTY_RESTART;
+        return this == DELETED_KEY || this == FLUSH || this == EMPTY_RESTART || this == FAILOVER;
     }
 
     private static void revoke(World world, Dice dice) {
@@ -56,6 +58,10 @@ enum Fault {
     void inject(World world, Dice dice, String key) {
         if (this == REVOKE) {
             revoke(world, dice);
+            return;
+        }
+        if (this == FAILOVER) {
+            world.failover.begin(dice);
             return;
         }
         Instance victim = dice.oneOf(world.instances);

@@ -4,6 +4,7 @@ import static io.redislock.simulation.EventLoop.MILLI;
 import static io.redislock.simulation.EventLoop.NEVER;
 import static io.redislock.simulation.EventLoop.SECOND;
 
+import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.Replicated;
@@ -82,6 +83,11 @@ final class Link {
         }
     }
 
+    /** The server has confirmed that this lease ends after the given time. */
+    void released(LockKey key, String owner, Duration after) {
+        world.failover.released(instance, key, owner, after);
+    }
+
     boolean isWatched() {
         return tracking && socket != null;
     }
@@ -125,7 +131,7 @@ final class Link {
             return;
         }
         switch (fault) {
-            case DISCONNECT, EMPTY_RESTART -> reconnect(0, nanos, true);
+            case DISCONNECT, EMPTY_RESTART, FAILOVER -> reconnect(0, nanos, true);
             case LOST_REPLIES -> {
                 socket.lastReply = NEVER;
                 reconnect(nanos, MILLI, true);
@@ -136,7 +142,10 @@ final class Link {
             }
             case FLUSH -> {
                 if (tracking) {
-                    socket.toClient(() -> watcher.mayHaveChanged(key -> true));
+                    socket.toClient(() -> {
+                        watcher.mayHaveChanged(key -> true);
+                        watcher.mayHaveLostWrites(key -> true);
+                    });
                 }
             }
             default -> { } // the commands look for it
@@ -162,6 +171,7 @@ final class Link {
             socket = new Socket();
             connectSubscriber();
             List.copyOf(unanswered).forEach(Command::write);
+            watcher.mayHaveLostWrites(key -> true);
             watcher.mayHaveChanged(key -> true);
         }
     }

@@ -55,8 +55,8 @@ record Scenario(Shape shape, Set<Feature> features, Set<Fault> faults, int insta
         if (features.contains(Feature.REDLOCK)) {
             features.removeAll(Set.of(Feature.PERMITS, Feature.CLASHING_KINDS, Feature.FENCED, Feature.REPLICAS));
         }
-        return new Scenario(shape, features,
-                dice.oneIn(2) ? Set.of() : dice.subset(EnumSet.allOf(Fault.class), dice.nextInt(2, 8)),
+        EnumSet<Fault> faults = EnumSet.complementOf(EnumSet.of(Fault.FAILOVER));
+        return new Scenario(shape, features, dice.oneIn(2) ? Set.of() : dice.subset(faults, dice.nextInt(2, 8)),
                 instances, dice.between(2 * SECOND, 16 * SECOND), dice.between(MILLI / 10, 5 * MILLI),
                 dice.between(5 * MILLI, 500 * MILLI), dice.oneIn(4) ? Duration.ofSeconds(30) : dice.millis(600, 3_000));
     }
@@ -69,6 +69,16 @@ record Scenario(Shape shape, Set<Feature> features, Set<Fault> faults, int insta
         Set<Feature> more = EnumSet.of(Feature.FLIGHTS);
         more.addAll(features);
         return new Scenario(shape, more, faults, instances, length, latency, work, expiry);
+    }
+
+    /** Sometimes adds failovers, likewise. The servers of Redlock have no replicas. */
+    Scenario withFailovers(Dice own) {
+        if (shape != Shape.MIXED || has(Feature.REDLOCK) || !own.oneIn(6)) {
+            return this;
+        }
+        Set<Fault> more = EnumSet.of(Fault.FAILOVER);
+        more.addAll(faults);
+        return new Scenario(shape, features, more, instances, length, latency, work, expiry);
     }
 
     private static Set<Feature> featuresOf(Shape shape) {

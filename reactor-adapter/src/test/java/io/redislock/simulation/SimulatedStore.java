@@ -113,7 +113,8 @@ final class SimulatedStore implements LockStore, Windowed, QueueStore, BatchStor
                 link.publish(key.onTheWire());
             }
             return reply;
-        }).flatMap(answer -> answer.reply().isBusy() ? foundBusy(key, answer) : Mono.just(answer));
+        }).doOnNext(answer -> released(key, batch, answer.reply()))
+                .flatMap(answer -> answer.reply().isBusy() ? foundBusy(key, answer) : Mono.just(answer));
     }
 
     private <T> Mono<T> foundBusy(LockKey key, T answer) {
@@ -128,12 +129,14 @@ final class SimulatedStore implements LockStore, Windowed, QueueStore, BatchStor
 
     @Override
     public Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout) {
-        return send("release", key, value, timeout, redis -> published(key, redis.release(key, value)));
+        return send("release", key, value, timeout, redis -> published(key, redis.release(key, value)))
+                .doOnNext(answer -> released(key, value, Duration.ZERO, answer.reply()));
     }
 
     @Override
     public Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout) {
-        return send("extend", key, value, timeout, redis -> published(key, redis.extend(key, value, expiry)));
+        return send("extend", key, value, timeout, redis -> published(key, redis.extend(key, value, expiry)))
+                .doOnNext(answer -> released(key, value, expiry, answer.reply()));
     }
 
     @Override
@@ -208,6 +211,21 @@ final class SimulatedStore implements LockStore, Windowed, QueueStore, BatchStor
             }
             return held;
         });
+    }
+
+    private void released(LockKey key, SharedBatch batch, SharedBatch.Reply reply) {
+        for (int at = 0; at < batch.changes().size(); at++) {
+            SharedBatch.Change change = batch.changes().get(at);
+            if (change.operation() != SharedBatch.Operation.PROLONG) {
+                released(key, change.owner(), change.expiry(), reply.changed().get(at));
+            }
+        }
+    }
+
+    private void released(LockKey key, String owner, Duration after, OwnedReply reply) {
+        if (reply == OwnedReply.DONE) {
+            link.released(key, owner, after);
+        }
     }
 
     private OwnedReply published(LockKey key, OwnedReply reply) {

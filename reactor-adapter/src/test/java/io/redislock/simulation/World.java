@@ -27,6 +27,7 @@ final class World {
     final List<ModelServer> servers = new ArrayList<>();
     final List<Instance> instances = new ArrayList<>();
     final Cache cache = new Cache(this);
+    final Failover failover = new Failover(this);
     final Scenario scenario;
     final History history;
 
@@ -34,7 +35,8 @@ final class World {
 
     World(long seed) {
         this.dice = new Dice(seed);
-        this.scenario = Scenario.draw(dice).withFlights(new Dice(~seed));
+        Dice additions = new Dice(~seed);
+        this.scenario = Scenario.draw(dice).withFlights(additions).withFailovers(additions);
         this.history = new History(loop, scenario);
     }
 

@@ -22,6 +22,18 @@ class OwnerTokensTest {
     }
 
     @Test
+    void ownTokensAreRecognizedAfterARedraw() {
+        OwnerTokens own = new OwnerTokens(new SecureRandom());
+        String token = own.next().value();
+        own.redraw();
+
+        assertThat(own.mayHaveMade(token)).isTrue();
+        assertThat(own.mayHaveMade("f".repeat(32))).isFalse();
+        assertThat(own.mayHaveMade("x".repeat(32))).isFalse();
+        assertThat(own.mayHaveMade("0")).isFalse();
+    }
+
+    @Test
     void tokenIsTheDrawnBytesAndThenTheCount() {
         OwnerTokens known = new OwnerTokens(new SecureRandom() {
             @Override

@@ -3,6 +3,7 @@ package io.redislock.reactor.support;
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.LeaseClock;
 import io.redislock.reactor.internal.store.Answer;
+import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.test.internal.InMemoryLockStore;
 import io.redislock.test.internal.NestedReplies;
@@ -10,10 +11,12 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
+import java.util.Objects;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicIntegerArray;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -28,6 +31,8 @@ public final class FaultyLockStore extends InMemoryLockStore {
     private final AtomicInteger commands = new AtomicInteger();
     private volatile Duration latency = Duration.ZERO;
     private @Nullable String whyNoFencingTokens;
+    private @Nullable KeyWatcher watcher;
+    private BooleanSupplier quota = () -> true;
 
     /** What happens to a command. */
     public enum Fault {
@@ -55,6 +60,22 @@ public final class FaultyLockStore extends InMemoryLockStore {
     /** Becomes a store that cannot mint fencing tokens. */
     public void refuseFencingTokens(String why) {
         whyNoFencingTokens = why;
+    }
+
+    @Override
+    public void watch(KeyWatcher to) {
+        watcher = to;
+        super.watch(to);
+    }
+
+    /** Reports that the last writes may be lost. It is up to the test to undo them. */
+    public void failOver() {
+        Objects.requireNonNull(watcher).mayHaveLostWrites(key -> true);
+    }
+
+    /** Asked for each command. One that it refuses gets an error that does not say whether it has run. */
+    public synchronized void quota(BooleanSupplier allows) {
+        quota = allows;
     }
 
     /** How long a reply takes from now on; the command itself runs at once. */
@@ -128,6 +149,9 @@ public final class FaultyLockStore extends InMemoryLockStore {
         T reply;
         Fault fault;
         synchronized (this) {
+            if (!quota.getAsBoolean()) {
+                return Mono.error(StoreFailure.outcomeUnknown("over quota", new Exception("ERR rate limit exceeded")));
+            }
             fault = faults.poll();
             if (fault == Fault.NO_REPLY) {
                 return Mono.delay(timeout).then(Mono.error(() ->

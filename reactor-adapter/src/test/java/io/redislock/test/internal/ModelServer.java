@@ -1,5 +1,6 @@
 package io.redislock.test.internal;
 
+import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -19,8 +20,12 @@ public final class ModelServer {
     private final Map<String, Set<TrackedSession>> readers = new LinkedHashMap<>();
 
     public ModelServer(LongSupplier nanoTime) {
+        this(nanoTime, nanoTime.getAsLong());
+    }
+
+    private ModelServer(LongSupplier nanoTime, long startNanos) {
         this.nanoTime = nanoTime;
-        this.startNanos = nanoTime.getAsLong();
+        this.startNanos = startNanos;
     }
 
     /** @param invalidated told when another session changes a key that this one has read; {@code null} for none */
@@ -37,6 +42,29 @@ public final class ModelServer {
     public void flush() {
         entries.clear();
         readers.clear();
+    }
+
+    /** A replica that has all writes so far except the marks of waiting writers, and gets no more. */
+    public ModelServer replica() {
+        ModelServer replica = new ModelServer(nanoTime, startNanos);
+        entries.forEach((key, entry) -> replica.entries.put(key, copyOf(entry)));
+        return replica;
+    }
+
+    private ModelSession.Entry copyOf(ModelSession.Entry entry) {
+        InMemorySharedKey shared = entry.shared();
+        if (shared == null) {
+            return entry;
+        }
+        InMemorySharedKey copy = new InMemorySharedKey(shared.sharing(), this::now);
+        shared.leases().leases().forEach((owner, millis) -> copy.set(owner, Duration.ofMillis(millis), false));
+        return new ModelSession.Entry(entry.value(), copy.endNanos(), copy);
+    }
+
+    /** Goes on with the keys of this replica, and reports nothing. */
+    public void promote(ModelServer replica) {
+        flush();
+        entries.putAll(replica.entries);
     }
 
     public List<String> keys() {

@@ -1,0 +1,176 @@
+package io.redislock.reactor.holding;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.redislock.LockOptions;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.EventLog;
+import io.redislock.reactor.support.FaultyLockStore;
+import io.redislock.reactor.support.VirtualLocks;
+import java.time.Duration;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+import reactor.core.publisher.Mono;
+
+/** Which releases are sent again after a failover, and how fast; in virtual time on a store in memory. */
+class ReleaseReplayTest {
+
+    private static final Duration SECOND = Duration.ofSeconds(1);
+    private static final Duration MINUTE = Duration.ofMinutes(1);
+    private static final Duration HOUR = Duration.ofHours(1);
+    private static final LockOptions OPTIONS = LockOptions.defaults().expiry(MINUTE);
+
+    private final EventLog events = new EventLog();
+    private final VirtualLocks virtual = new VirtualLocks(events);
+    private final FaultyLockStore store = virtual.store;
+
+    @AfterEach
+    void realTime() {
+        virtual.close();
+    }
+
+    @Test
+    void replayWakesALocalWaiter() {
+        store.watching(true);
+        store.put("key", release("key", OPTIONS), MINUTE);
+        var next = virtual.locks.acquireOrFail("key", OPTIONS.retry(1, MINUTE).maxRetryDelay(MINUTE)).toFuture();
+        assertThat(next).isNotDone();
+
+        store.failOver();
+        virtual.pass(Duration.ofMillis(10));
+
+        assertThat(next).isCompleted();
+    }
+
+    @Test
+    void replayLeavesTheNextHolderAloneAndReportsNothing() {
+        release("key", OPTIONS);
+        store.put("key", "another", MINUTE);
+
+        assertThat(replayedWithin(SECOND)).isOne();
+
+        assertThat(store.value("key")).contains("another");
+        assertThat(events.names()).containsExactly("acquired", "released");
+    }
+
+    @Test
+    void refusedReplayIsNoOutageAndDoesNotDelayClosing() {
+        release("key", OPTIONS);
+        store.quota(() -> false);
+
+        assertThat(replayedWithin(SECOND)).isGreaterThan(1);
+
+        assertThat(virtual.locks.lastOutage()).isEmpty();
+        assertThat(virtual.locks.close().toFuture()).isCompleted();
+    }
+
+    @Test
+    void releaseOutlastsALongOutageAndTheFirstAnswersAfterIt() {
+        store.put("key", release("key", OPTIONS), MINUTE);
+        virtual.pass(SECOND.multipliedBy(40));
+        release("buffered", OPTIONS);
+
+        replayedWithin(SECOND);
+
+        assertThat(store.value("key")).isEmpty();
+    }
+
+    @Test
+    void releaseIsReplayedOnceAfterEachFailoverUntilItsKeyHasExpired() {
+        String value = release("key", OPTIONS);
+        assertThat(replayedWithin(SECOND)).as("to the old primary").isOne();
+        for (int failover = 0; failover < 3; failover++) {
+            store.put("key", value, MINUTE);
+            assertThat(replayedWithin(SECOND)).isOne();
+            assertThat(store.value("key")).isEmpty();
+        }
+        virtual.pass(MINUTE);
+
+        assertThat(replayedWithin(SECOND)).isZero();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"holdAtLeast", "holdAfter", "revoked"})
+    void keyThatWasLeftToExpireKeepsItsEnd(String why) {
+        Duration kept = SECOND.multipliedBy(10);
+        virtual.locks.withLock("key", switch (why) {
+            case "holdAtLeast" -> OPTIONS.holdAtLeast(kept);
+            case "holdAfter" -> OPTIONS.holdAfter(kept);
+            default -> OPTIONS.expiry(kept);
+        }, lock -> why.equals("revoked") ? Mono.never() : Mono.empty()).onErrorComplete().subscribe();
+        virtual.locks.revoke("key").subscribe();
+        virtual.pass(SECOND.multipliedBy(4));
+        store.put("key", store.value("key").orElseThrow(), MINUTE);
+
+        replayedWithin(Duration.ofMillis(5_800));
+        assertThat(store.value("key")).isPresent();
+        virtual.pass(Duration.ofMillis(200));
+
+        assertThat(store.value("key")).isEmpty();
+    }
+
+    @Test
+    void releasesOfTheCallersOwnValuesAreNotReplayed() {
+        virtual.locks.take("released", "ours", MINUTE).then(virtual.locks.release("released", "ours")).block();
+        store.latency(Duration.ofMillis(10));
+        virtual.locks.take("cancelled", "ours", MINUTE).subscribe().dispose();
+        virtual.pass(SECOND);
+        assertThat(store.releases()).isEqualTo(2);
+
+        assertThat(replayedWithin(SECOND)).isZero();
+    }
+
+    @Test
+    void generatedValueThatACallerUsesAgainIsNotReplayed() {
+        assertThat(virtual.locks.take("taken", release("taken", OPTIONS), HOUR).block()).isTrue();
+        assertThat(virtual.locks.extend("kept", release("kept", OPTIONS.holdAfter(SECOND)), HOUR).block()).isTrue();
+
+        assertThat(replayedWithin(SECOND)).isZero();
+    }
+
+    @Test
+    void lastFifteenSecondsAreReplayedAtThreeTimesTheirRateHoweverOftenThatIsAskedFor() {
+        for (int call = 0; call < 300; call++) {
+            virtual.pass(Duration.ofMillis(100));
+            release("key", OPTIONS);
+        }
+        store.latency(Duration.ofMillis(1));
+        store.failOver();
+
+        assertThat(replayedWithin(SECOND)).isEqualTo(30);
+        virtual.pass(MINUTE);
+        assertThat(store.releases()).isEqualTo(300 + 151);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"28, 16384", "32668, 64"})
+    void memoryAndCommandsInFlightAreBounded(int keyLength, int remembered) {
+        String key = "k".repeat(keyLength);
+        int calls = remembered + 100;
+        IntStream.range(0, calls).forEach(call -> release(key, OPTIONS));
+        store.latency(Duration.ofMillis(2));
+
+        assertThat(replayedWithin(Duration.ofMillis(1))).isEqualTo(32);
+        virtual.pass(MINUTE);
+
+        assertThat(store.releases()).isEqualTo(calls + remembered);
+    }
+
+    /** Acquires and releases a lock, and returns its value. */
+    private String release(String key, LockOptions options) {
+        RedisLock lock = virtual.locks.acquireOrFail(key, options).block();
+        assertThat(lock.release().block()).isTrue();
+        return lock.value();
+    }
+
+    private int replayedWithin(Duration time) {
+        int before = store.commands();
+        store.failOver();
+        virtual.pass(time);
+        return store.commands() - before;
+    }
+}
