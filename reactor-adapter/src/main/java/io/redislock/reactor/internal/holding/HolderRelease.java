@@ -3,11 +3,9 @@ package io.redislock.reactor.internal.holding;
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.Lease;
-import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.holding.Releases.Outcome;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.time.Deadline;
-import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.work.WorkEnd;
 import java.time.Duration;
 import java.util.Objects;
@@ -27,8 +25,6 @@ import reactor.util.context.ContextView;
  * </pre>
  */
 public final class HolderRelease {
-
-    private static final Log LOG = Log.of("io.redislock.reactor.RedisLock");
 
     private static final Duration HAND_OFF_PATIENCE = Duration.ofMillis(500);
     private static final AtomicIntegerFieldUpdater<HolderRelease> BEGUN =
@@ -215,7 +211,7 @@ public final class HolderRelease {
 
     private void conclude(Outcome known) {
         if (known == Outcome.UNANSWERED) {
-            LOG.warn("The release of the lock {} was not confirmed in time", WireText.shown(held.key()));
+            leases.unconfirmed.warn(held.key());
         }
         // After the deadline, an absent key proves no loss.
         foundLoss = held.lease().loss().isEmpty() && held.lease().isBeforeDeadline() ? known.loss() : null;

@@ -9,6 +9,7 @@ import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Deadlines;
+import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.List;
@@ -23,6 +24,8 @@ import reactor.util.context.ContextView;
  */
 public final class Leases {
 
+    private static final Log LOG = Log.of("io.redislock.reactor.RedisLock");
+
     final LockStore store;
     final OwnerTokens tokens;
     final Time clock;
@@ -35,6 +38,7 @@ public final class Leases {
     final Batches batches;
     final Releases releases;
     final HolderNotes notes;
+    final SummedWarning unconfirmed;
 
     /** @param fencingRetention how long the last fencing token of a key is kept, at least */
     public Leases(LockStore store, OwnerTokens tokens, Time clock, Closing closing, Signals signals,
@@ -51,6 +55,8 @@ public final class Leases {
         this.expiries = new Deadlines(clock.forExpiries());
         this.batches = new Batches(store, deadlines);
         this.releases = new Releases(store, batches, clock, closing, signals, events::releaseAnswered, events::changed);
+        this.unconfirmed = new SummedWarning(clock, LOG, "The release of the lock {} was not confirmed in time",
+                "The releases of {} more locks were not confirmed in time, the last being {}");
     }
 
     /** New owner values for an acquisition of this many leases. */
@@ -93,9 +99,11 @@ public final class Leases {
         return new ReplicaWait(store, signals, owned, timeout);
     }
 
-    /** Ends the timers that have no deadline left. */
+    /** Ends the timers that have no deadline left, and logs the warnings that were held back. */
     public void close() {
         deadlines.close();
         expiries.close();
+        releases.close();
+        unconfirmed.close();
     }
 }

@@ -4,7 +4,8 @@ import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
-import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.holding.RefusedReleases.Line;
+import io.redislock.reactor.internal.holding.RefusedReleases.Urgency;
 import io.redislock.reactor.internal.operator.Backoff;
 import io.redislock.reactor.internal.overload.Windowed;
 import io.redislock.reactor.internal.store.Answer;
@@ -12,7 +13,6 @@ import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.Outages.Call;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Log;
-import io.redislock.reactor.internal.time.RateLimit;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.Map;
@@ -20,7 +20,6 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
-import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
@@ -39,8 +38,7 @@ import reactor.util.context.ContextView;
  *   sent ---- no answer -- again ---- again ... key expired   given up
  * </pre>
  *
- * While a server answers releases with errors, the repeats of those that got the same error take turns, or a service
- * that is over its quota would get dozens of commands for each call. The first release that it serves ends that.
+ * After an error reply, the next try waits for its turn among the {@link RefusedReleases}.
  *
  * <p>When a copy of the acquisition may still be under way on an old socket, the release is sent once more a little
  * later: such a copy was seen to run after the first release.
@@ -103,12 +101,6 @@ public final class Releases {
     private static final LockOptions REPEATED = LockOptions.defaults()
             .retry(Long.MAX_VALUE, Duration.ofMillis(50)).maxRetryDelay(Duration.ofSeconds(1));
 
-    /** Between the repeats that take turns. */
-    private static final Duration TURN = Duration.ofMillis(200);
-    private static final int ERRORS_PER_TURN = 16;
-    /** Counts and addresses, in which the replies for one cause differ. */
-    private static final Pattern NUMBERS = Pattern.compile("\\d+");
-
     private static final Log LOG = Log.of("io.redislock.reactor.Release");
 
     private final LockStore store;
@@ -119,8 +111,8 @@ public final class Releases {
     /** These two tell the local waiters, and take the key as it is on the wire. */
     private final Consumer<String> onAnswered;
     private final Consumer<String> onGivenUp;
-    /** By server, for those whose last answer to a release was an error. */
-    private final Map<Object, RateLimit> turns = new ConcurrentHashMap<>();
+    private final RefusedReleases refused;
+    private final SummedWarning givenUp;
     /** By server, so that the busy masters of a Cluster do not displace the releases of one that has failed. */
     private final Map<Object, RecentReleases> recent = new ConcurrentHashMap<>();
 
@@ -133,6 +125,9 @@ public final class Releases {
         this.signals = signals;
         this.onAnswered = onAnswered;
         this.onGivenUp = onGivenUp;
+        this.refused = new RefusedReleases(clock, closing);
+        this.givenUp = new SummedWarning(clock, LOG, "The lock {} could not be released and is left to its expiry",
+                "{} more locks could not be released and are left to their expiry, the last being {}");
     }
 
     /**
@@ -153,7 +148,7 @@ public final class Releases {
         new Release(kind, owned, keyLife, Duration.ZERO, context, outcome -> {
             if (outcome == Outcome.UNANSWERED) {
                 String key = owned.key().name();
-                LOG.warn("The lock {} could not be released and is left to its expiry", WireText.shown(key));
+                givenUp.warn(key);
                 signals.signal(owned.key(), () -> signals.listener().releaseFailed(owned.options().name(), key));
             }
         }).start();
@@ -187,11 +182,15 @@ public final class Releases {
         recent.values().forEach(ofServer -> ofServer.forget(key, value));
     }
 
+    void close() {
+        givenUp.close();
+    }
+
     private Object serverOf(OwnedKey owned) {
         return store instanceof Windowed servers ? servers.window(owned.key()) : store;
     }
 
-    final class Release extends Closing.Pending implements CoreSubscriber<Answer<OwnedReply>> {
+    final class Release extends Closing.Pending implements CoreSubscriber<Answer<OwnedReply>>, RefusedReleases.Waiting {
 
         private static final AtomicIntegerFieldUpdater<Release> REPORTED =
                 AtomicIntegerFieldUpdater.newUpdater(Release.class, "reported");
@@ -210,8 +209,8 @@ public final class Releases {
         private volatile boolean copyInFlight;
         private long retries;
         private boolean earlierMayHaveRun;
-        /** What the last try was answered with, if that was an error. */
-        private @Nullable String error;
+        /** Where it waits for its turn, or has got it; {@code null} if it needs none. */
+        private @Nullable Line line;
 
         private Release(Kind kind, OwnedKey owned, Duration keyLife, Duration leaveFor, ContextView context,
                 Consumer<Outcome> onOutcome) {
@@ -228,12 +227,38 @@ public final class Releases {
             if (ended != 0) {
                 return;
             }
-            RateLimit turn = error == null ? null : turns.get(serverOf(owned));
-            // Another copy would only queue up behind the first.
-            if (copyInFlight || turn != null && !turn.allows(String.valueOf(error))) {
+            if (copyInFlight) { // another copy would only queue up behind the first
                 tryLater();
                 return;
             }
+            Line turns = line == null && urgency() == Urgency.ANSWERED_BEFORE ? refused.limitOf(serverOf(owned)) : line;
+            if (turns == null) {
+                send();
+            } else {
+                turns.join(this);
+            }
+        }
+
+        @Override
+        public Urgency urgency() {
+            return switch (kind) {
+                case HOLDER -> Urgency.HOLDER;
+                case CLEAN_UP, CHOSEN_VALUE -> owned.copyMayFollow() ? Urgency.MAYBE_ACQUIRED : Urgency.ACQUIRED;
+                case ONCE_MORE, REPLAY -> Urgency.ANSWERED_BEFORE;
+            };
+        }
+
+        @Override
+        public void takeTurn(Line from) {
+            line = from;
+            if (isOver()) {
+                giveUp();
+            } else if (ended == 0) {
+                send();
+            }
+        }
+
+        private void send() {
             Duration timeout = owned.options().commandTimeout();
             StoreFailure unreachable = store.unreachable(owned.key(), timeout);
             if (unreachable != null) { // Lettuce would keep each command until it is connected again
@@ -263,13 +288,17 @@ public final class Releases {
             if (!ENDED.compareAndSet(this, 0, 1)) {
                 return; // another copy was answered before
             }
-            if (!turns.isEmpty()) {
-                turns.remove(serverOf(owned));
+            Object server = serverOf(owned);
+            Line turns = line;
+            if (turns != null) {
+                turns.served(answer.reply() == OwnedReply.DONE);
+            } else if (kind == Kind.HOLDER) {
+                refused.callServed(server);
             }
             Outcome outcome = Outcome.of(answer.reply(), answer.resent() || earlierMayHaveRun);
             boolean mayHaveWritten = outcome.loss() == null;
             if (mayHaveWritten && kind != Kind.CHOSEN_VALUE) {
-                remember();
+                remember(server);
             }
             if (mayHaveWritten || kind != Kind.REPLAY) {
                 signals.outages().succeeded(Call.UPKEEP, owned.key().name());
@@ -281,8 +310,7 @@ public final class Releases {
             end(outcome);
         }
 
-        private void remember() {
-            Object server = serverOf(owned);
+        private void remember(Object server) {
             RecentReleases ofServer = recent.get(server);
             if (ofServer == null) {
                 ofServer = recent.computeIfAbsent(server, first -> new RecentReleases(clock));
@@ -301,10 +329,7 @@ public final class Releases {
                 return;
             }
             Throwable reply = unanswered.isTimeout() ? null : unanswered.getCause();
-            error = reply == null ? null : NUMBERS.matcher(String.valueOf(reply.getMessage())).replaceAll("");
-            if (error != null) {
-                turns.computeIfAbsent(serverOf(owned), server -> new RateLimit(clock, TURN, ERRORS_PER_TURN));
-            }
+            line = reply == null ? null : refused.refused(serverOf(owned), String.valueOf(reply.getMessage()));
             earlierMayHaveRun |= unanswered.outcomeUnknown();
             unanswered.lateReply().subscribe(late -> onNext(new Answer<>((OwnedReply) late.reply(), late.resent())));
             if (unanswered.outcomeUnknown()) {
@@ -330,7 +355,8 @@ public final class Releases {
             // after the answer
         }
 
-        private boolean isOver() {
+        @Override
+        public boolean isOver() {
             return closing.isOver() || elapsed().compareTo(keyLife) >= 0;
         }
 
