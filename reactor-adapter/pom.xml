@@ -110,6 +110,13 @@
       <scope>test</scope>
     </dependency>
     <dependency>
+      <!-- For AlertsTest. -->
+      <groupId>io.micrometer</groupId>
+      <artifactId>micrometer-registry-prometheus</artifactId>
+      <version>${micrometer.version}</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
       <!-- For ServerCheck. -->
       <groupId>org.junit.platform</groupId>
       <artifactId>junit-platform-launcher</artifactId>

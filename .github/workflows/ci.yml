@@ -10,7 +10,7 @@ jobs:
       fail-fast: false
       matrix:
         parts: # together, all the parts of .ci/run
-          - lint tests examples
+          - lint alerts tests examples
           - slow compatibility
           - thorough
           - versions

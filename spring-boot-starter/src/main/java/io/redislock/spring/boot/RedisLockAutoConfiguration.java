@@ -118,6 +118,11 @@ public class RedisLockAutoConfiguration {
     static class Metrics {
 
         @Bean
+        static ObservationDescriptions redisLockObservationDescriptions() {
+            return new ObservationDescriptions();
+        }
+
+        @Bean
         @ConditionalOnMissingBean
         @ConditionalOnSingleCandidate(MeterRegistry.class)
         MicrometerLockListener micrometerLockListener(MeterRegistry registry) {

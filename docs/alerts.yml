@@ -1,0 +1,86 @@
+# Prometheus alerts for reactive-redis-lock. List this file under rule_files, and put the address of your copy of the
+# manual before each runbook_url.
+#
+# A lock's counters appear at its first use, so the first scrape may already include an event, which increase() misses.
+# Each rule on a counter therefore has three cases:
+#   1. It has risen in the last ten minutes.
+#   2. It is positive and new: it was absent ten minutes ago, and not because the scrape failed.
+#   3. It is positive in a process that is younger than that. It may have had the same value before the restart.
+groups:
+  - name: redislock
+    rules:
+      - alert: LockLost
+        expr: |
+          group by (job, lock, reason) (
+            increase(redislock_losses_total{reason!="closed"}[10m]) > 0
+            or (redislock_losses_total{reason!="closed"} > 0
+              unless redislock_losses_total{reason!="closed"} offset 10m
+              unless on (job, instance) up offset 10m == 0)
+            or (redislock_losses_total{reason!="closed"} > 0
+              and on (job, instance) time() - process_start_time_seconds < 600)
+          )
+        labels:
+          severity: critical
+        annotations:
+          summary: "The lock {{ $labels.lock }} was lost while it was held ({{ $labels.reason }})"
+          runbook_url: losing-a-lock.md#reasons
+
+      - alert: LockSuspect
+        expr: |
+          group by (job, lock) (
+            increase(redislock_renewals_total{outcome="suspect"}[10m]) > 0
+            or (redislock_renewals_total{outcome="suspect"} > 0
+              unless redislock_renewals_total{outcome="suspect"} offset 10m
+              unless on (job, instance) up offset 10m == 0)
+            or (redislock_renewals_total{outcome="suspect"} > 0
+              and on (job, instance) time() - process_start_time_seconds < 600)
+          )
+        labels:
+          severity: warning
+        annotations:
+          summary: "A renewal of the lock {{ $labels.lock }} has failed"
+          runbook_url: losing-a-lock.md#failed-renewals
+
+      - alert: LockStuck
+        # Leaders hold their locks indefinitely: give them this name, or exclude theirs.
+        expr: max by (job, instance, lock) (redislock_hold_oldest_seconds{lock!="leader"}) > 300
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} has held the lock {{ $labels.lock }} for over five minutes"
+          runbook_url: runbook.md#judge-the-holder
+
+      - alert: LockUnavailable
+        # Calls also fail while an instance shuts down, so it must still report them two minutes later.
+        expr: |
+          group by (job, instance, lock) (
+            increase(redislock_acquire_seconds_count{outcome="unavailable"}[10m]) > 0
+              and redislock_acquire_seconds_count{outcome="unavailable"} > 0
+            or (redislock_acquire_seconds_count{outcome="unavailable"} > 0
+              unless redislock_acquire_seconds_count{outcome="unavailable"} offset 10m
+              unless on (job, instance) up offset 10m == 0)
+            or (redislock_acquire_seconds_count{outcome="unavailable"} > 0
+              and on (job, instance) time() - process_start_time_seconds < 600)
+          )
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "Calls have failed because the lock {{ $labels.lock }} was unavailable"
+          runbook_url: troubleshooting.md
+
+      - alert: LockCallsRefused
+        expr: |
+          group by (job, lock) (
+            increase(redislock_refusals_total[10m]) > 0
+            or (redislock_refusals_total > 0
+              unless redislock_refusals_total offset 10m
+              unless on (job, instance) up offset 10m == 0)
+            or (redislock_refusals_total > 0
+              and on (job, instance) time() - process_start_time_seconds < 600)
+          )
+        labels:
+          severity: warning
+        annotations:
+          summary: "Calls for the lock {{ $labels.lock }} were refused because too many were pending"
+          runbook_url: overload.md#limits
