@@ -3,10 +3,12 @@
 
 const SILENT_AFTER = 1500; // it sends four snapshots a second
 const SILENT_WHEN_PAUSED = 500;
+const CONNECTS_WITHIN = 5000;
 const LISTEN_AGAIN_AFTER = 1000;
 
 export class Replica {
   snapshot = { held: [], waiting: {}, keys: null };
+  #createdAt = performance.now();
   #heardAt = -Infinity;
   #pausedUntil = -Infinity;
 
@@ -40,6 +42,11 @@ export class Replica {
   /** Milliseconds until it is to go on; 0 when it is not paused, as far as this page knows. */
   get pauseLeft() {
     return this.silence > SILENT_WHEN_PAUSED ? Math.max(0, this.#pausedUntil - performance.now()) : 0;
+  }
+
+  /** Whether it has not been heard yet, and that is no cause for concern so far. */
+  get connecting() {
+    return this.silence === Infinity && performance.now() - this.#createdAt < CONNECTS_WITHIN;
   }
 
   get answers() {

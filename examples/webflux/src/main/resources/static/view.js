@@ -30,7 +30,7 @@ export class ReplicaView {
   }
 
   show() {
-    this.#card.dataset.answers = this.replica.answers;
+    this.#card.dataset.answers = this.replica.connecting ? 'unknown' : this.replica.answers;
     set(this.#card.querySelector('.status'), this.#status());
     const roles = this.replica.answers ? this.replica.snapshot.roles : undefined;
     set(this.#card.querySelector('.leads'), holderOf(roles?.leader));
@@ -40,6 +40,9 @@ export class ReplicaView {
   #status() {
     if (this.replica.answers) {
       return 'Running';
+    }
+    if (this.replica.connecting) {
+      return 'Connecting';
     }
     if (this.replica.pauseLeft > 0) {
       return `Paused, ${wholeSeconds(this.replica.pauseLeft)} left`;

@@ -64,6 +64,20 @@ class BrowserTest {
 
         fitsAPhone();
         assertThat(complaints()).isEmpty();
+
+        connectsBeforeItGivesUp();
+    }
+
+    /** The page is loaded again, with streams that stay silent and a clock that the test moves. */
+    private void connectsBeforeItGivesUp() {
+        browser.executeCdpCommand("Page.addScriptToEvaluateOnNewDocument",
+                Map.of("source", "window.EventSource = class extends EventTarget {}; performance.now = () => 0"));
+        browser.navigate().refresh();
+        until("A is connecting", () -> status("A").equals("Connecting"));
+        assertThat(all(".replica[data-answers=false]")).isEmpty();
+
+        browser.executeScript("performance.now = () => 60000");
+        until("A is given up", () -> status("A").equals("Does not answer"));
     }
 
     /** A has the lock, and B waits for it, when A is paused. The page was served by A, and goes on. */
