@@ -216,6 +216,29 @@ class PropertyMistakesTest {
     }
 
     @Test
+    void cachesAsAListAreNoMistake(CapturedOutput output) {
+        withVariables(Map.of("REDISLOCK_SINGLEFLIGHTCACHES_0", "later", "REDISLOCK_SINGLE_FLIGHT_CACHES_1", "*"))
+                .withPropertyValues("redislock.single-flight-caches[0]=later", "redislock.single-flight-caches[1]=*",
+                        "redislock.name[0]=no list")
+                .run(context -> assertThat(output.getAll()).contains("name[0]\" is unknown")
+                        .doesNotContain("selects only", "The property \"redislock.single"));
+    }
+
+    @Test
+    void cacheNamesThatAreMeantAsSomethingElseAreLogged(CapturedOutput output) {
+        runner.withPropertyValues("redislock.single-flight-caches=true,all,report*,\"*\",reports").run(context ->
+                assertThat(output.getAll().lines()).filteredOn(line -> line.contains("selects only")).hasSize(4)
+                        .last().asString().contains("Omit the quotes"));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"spring.redislock.single-flight-caches", "redis-locks.single-flight-caches[0]"})
+    void cachesUnderAnotherPrefixAreLogged(String name, CapturedOutput output) {
+        runner.withPropertyValues(name + "=reports").run(context ->
+                assertThat(output.getAll()).containsOnlyOnce("Write redislock.single-flight-caches"));
+    }
+
+    @Test
     void yamlBooleanForTheMaximumHoldStopsTheStartAndSaysWhy() {
         withVariables(Map.of("redislock.auto-renew", true)).run(context ->
                 assertThat(context).getFailure().rootCause().hasMessageContaining("is the maximum hold"));
