@@ -1,6 +1,7 @@
 package io.redislock.spring.boot;
 
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
 import java.util.function.BiFunction;
 
@@ -45,9 +46,11 @@ import reactor.core.scheduler.Schedulers;
  * renewal. An alternative to replicas.
  * @param fenced Whether each acquisition mints a fencing token.
  * @param fencingRetention How long the last fencing token of a key is kept, at least.
- * @param singleFlightCaches Names of the caches whose entries one instance at a time loads, or "*" for all.
+ * @param singleFlightCaches Names of the caches whose entries one instance at a time loads, or "*" for all but
+ * in-process ones.
  * @param singleFlightExpiry How long the lock for loading a cache entry outlives an instance that has crashed.
  * @param singleFlightWait How long a caller waits for another to load a cache entry, before it loads it itself.
+ * A load loses its lock after that time, or after the expiry if that is longer.
  */
 @ConfigurationProperties("redislock")
 record RedisLockProperties(
@@ -104,7 +107,9 @@ record RedisLockProperties(
         LockOptions options = LockOptions.defaults().name("cache");
         options = with(options, "command-timeout", commandTimeout, LockOptions::commandTimeout);
         options = with(options, "single-flight-expiry", singleFlightExpiry, LockOptions::expiry);
-        return with(options, "single-flight-wait", singleFlightWait, LockOptions::waitAtMost);
+        options = with(options, "single-flight-wait", singleFlightWait, LockOptions::waitAtMost);
+        // A load that outlasts the wait may hang, and must not keep its entry from later callers.
+        return options.autoRenew(Collections.max(List.of(singleFlightWait, singleFlightExpiry)));
     }
 
     /**

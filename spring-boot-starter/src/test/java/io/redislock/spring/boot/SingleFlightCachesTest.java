@@ -18,6 +18,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -74,6 +75,69 @@ class SingleFlightCachesTest {
         })));
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void evictionDuringAStampedeCausesOneMoreBuild(boolean onTheBuilder) {
+        instance.run(one -> instance.run(two -> instance.run(three -> {
+            List<ApplicationContext> all = List.of(one, two, three);
+            CompletableFuture<String> first = load(reports(one), id);
+            Await.until("the build begins", () -> source.builds.get() == 1);
+            List<CompletableFuture<String>> waiting = IntStream.range(1, 300).mapToObj(caller -> all.get(caller % 3))
+                    .map(context -> joined(context, () -> load(reports(context), id))).toList();
+            Sinks.One<String> outdated = source.result;
+            source.result = Sinks.one();
+
+            reports(onTheBuilder ? one : two).evict(id);
+
+            Await.until("the next build begins", () -> source.builds.get() > 1);
+            outdated.tryEmitValue("old");
+            assertThat(first).succeedsWithin(PATIENCE).isEqualTo("old");
+            source.result.tryEmitValue("new");
+            waiting.forEach(call -> assertThat(call).succeedsWithin(PATIENCE).isEqualTo("new"));
+            assertThat(source.builds).hasValue(2);
+        })));
+    }
+
+    @Test
+    void callersStopWaitingForAnEntryThatIsEvictedDuringEveryLoad() {
+        instance.withPropertyValues("redislock.single-flight-wait=1h").run(context -> {
+            for (int caller = 0; caller < 500; caller++) {
+                joined(context, () -> load(reports(context), id));
+            }
+
+            Await.until("all callers load", () -> {
+                reports(context).evict(id);
+                return source.builds.get() == 500;
+            });
+
+            assertThat(source.acquisitions).as("flights").hasValueLessThan(500);
+        });
+    }
+
+    @Test
+    void evictionNeedsNoLocksAndDeletesNoOtherData() {
+        instance.run(context -> {
+            ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);
+            String likeALock = "cache:shop:reports::" + id;
+            context.getBean(StringRedisTemplate.class).opsForValue().set(likeALock, "data", Duration.ofMinutes(1));
+
+            reports(context).put(id, "value");
+            locks.query(likeALock).repeat(1).blockLast(PATIENCE); // as long as a deletion would take
+            assertThat(locks.query(likeALock).block(PATIENCE)).isEqualTo("data");
+
+            reports(context).evict(id + "x".repeat(100_000));
+            locks.close().block(PATIENCE);
+            reports(context).evict(id);
+            assertThat(reports(context).retrieve(id)).succeedsWithin(PATIENCE).isNull();
+        });
+    }
+
+    @Test
+    void reactiveMethodWithoutSyncOnANamedCacheIsLogged(CapturedOutput output) {
+        instance.withBean(WithoutSync.class).run(context -> assertThat(output.getAll())
+                .containsOnlyOnce("Add sync = true").contains("WithoutSync.named "));
+    }
+
     @Test
     void hitCountsOnceAndTakesNoLock() {
         instance.run(context -> {
@@ -97,7 +161,7 @@ class SingleFlightCachesTest {
                 assertThat(context.getBean(CacheManager.class)).isExactlyInstanceOf(RedisCacheManager.class));
         instance.withPropertyValues("redislock.single-flight-caches=*", "aware=true").run(context -> assertThat(
                 ((TransactionAwareCacheDecorator) context.getBean(CacheManager.class).getCache("other"))
-                        .getTargetCache()).isExactlyInstanceOf(RedisCache.class));
+                        .getTargetCache()).isInstanceOf(RedisCache.class));
     }
 
     @ParameterizedTest
@@ -214,6 +278,10 @@ class SingleFlightCachesTest {
                 .hasStackTraceContaining("redislock.single-flight-expiry"));
     }
 
+    private static Cache reports(ApplicationContext context) {
+        return context.getBean(CacheManager.class).getCache("reports");
+    }
+
     private CompletableFuture<String> load(Cache cache, Object key) {
         return cache.retrieve(key, () -> source.build().toFuture());
     }
@@ -281,6 +349,24 @@ class SingleFlightCachesTest {
         @Cacheable(cacheNames = "prices", sync = true)
         public CompletableFuture<String> future(String id) {
             return source.build().toFuture();
+        }
+    }
+
+    static class WithoutSync {
+
+        @Cacheable("reports")
+        public Mono<String> named(String id) {
+            return Mono.just(id);
+        }
+
+        @Cacheable("other")
+        public Mono<String> unnamed(String id) {
+            return Mono.just(id);
+        }
+
+        @Cacheable("reports")
+        public String blocking(String id) {
+            return id;
         }
     }
 

@@ -2,88 +2,85 @@ package io.redislock.spring.boot.internal.cache;
 
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.reactor.internal.flight.SharedErrors;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.ObjectProvider;
-import org.springframework.cache.Cache;
 import reactor.core.publisher.Mono;
-import reactor.core.publisher.Signal;
 
 /**
- * {@link Cache#retrieve(Object, Supplier)} as a flight, so that one instance at a time runs a loader.
+ * Lets one instance at a time load a cache entry, and keeps a load that an eviction has outdated from later callers.
  *
- * <p>The flight only decides when each caller makes that call on the real cache, which it does at most once. The
- * builder makes it under the lock. The others make it afterwards, and find their own entry: so each gets its own copy,
- * and never the value of another key that prints alike. If anything goes wrong with the lock, a caller makes the call
- * at once, or goes on awaiting it. That is why failures of the cache and the loader pass through the flight as values.
+ * <p>Without this library, a caller that misses after an eviction runs its own loader, and so sees the change that the
+ * eviction was for. If it waited for a load that began earlier, it would get the old value. An eviction therefore
+ * deletes the entry's lock, whoever holds it, and an intact lock tells the holder that its value is still current:
+ *
+ * <pre>
+ *   instance A   locks -- reads the old row ------------------- lock is gone: only its own caller gets the value
+ *   instance B        changes the row, evicts, deletes the lock -- locks -- reads the new row -- stores
+ * </pre>
+ *
+ * <p>An eviction does not wait for that deletion, since it may run on an event loop. A load on the same instance is
+ * told directly. Clearing a cache reaches only those, because nobody knows which entries other instances are loading.
  */
 public final class CacheLoads {
 
-    /** The entry that this thread is calling a loader for. A cached method may pass its key on to another one. */
-    private static final ThreadLocal<String> LOADING = new ThreadLocal<>();
+    /** A key of that name may also hold the application's data, which an eviction must leave alone. */
+    private static final Predicate<String> OWNER_VALUE = Pattern.compile("[0-9a-f]{32}").asMatchPredicate();
 
     private final ObjectProvider<ReactiveRedisLocks> locks;
     private final Supplier<LockOptions> options;
-    private volatile @Nullable Flights flights;
+    /** The calls that are loading under a lock, by its key. */
+    private final Map<String, CacheCall<?>> builders = new ConcurrentHashMap<>();
+    private volatile @Nullable Locking locking;
 
-    private record Flights(ReactiveRedisLocks locks, LockOptions options) {
+    private record Locking(ReactiveRedisLocks locks, LockOptions options) {
     }
 
-    /** What the lookup or the load of one caller has ended with. */
-    private record Outcome<T>(Object caller, Object key, Signal<T> signal) {
-    }
-
-    /** Neither argument is asked before the first load. */
+    /** Neither argument is asked before a cache is used. */
     public CacheLoads(ObjectProvider<ReactiveRedisLocks> locks, Supplier<LockOptions> options) {
         this.locks = locks;
         this.options = options;
     }
 
-    /** @param entry the key as text, which names the lock */
-    <T> CompletableFuture<T> retrieve(Cache cache, Object key, String entry, Supplier<CompletableFuture<T>> loader) {
-        if (flights == null) {
-            locks.ifUnique(unique -> flights = new Flights(unique, options.get()));
+    <T> CompletableFuture<T> retrieve(CacheEntry entry, Supplier<CompletableFuture<T>> loader) {
+        Locking present = locking();
+        if (present == null || CacheLoad.isRunningOnThisThread(entry)) {
+            return entry.cache().retrieve(entry.key(), loader);
         }
-        Flights present = flights;
-        if (present == null || entry.equals(LOADING.get())) {
-            return cache.retrieve(key, loader);
-        }
-        Mono<T> load = Mono.fromFuture(
-                () -> loading(entry, () -> cache.retrieve(key, () -> loading(entry, loader))), true).cache();
-        Mono<Outcome<T>> lookup = CacheLoads.<T>lookup(cache, key).map(found -> new Outcome<>(load, key, found));
-        return Mono.defer(() -> present.locks.singleFlight("cache:" + entry, present.options, lookup,
-                        lock -> load.materialize().map(loaded -> new Outcome<>(load, key, loaded))))
-                .map(outcome -> {
-                    Throwable failure = outcome.signal.getThrowable();
-                    if (outcome.caller == load) {
-                        return Mono.just(outcome.signal).<T>dematerialize();
-                    }
-                    return failure != null && key.equals(outcome.key) // hidden, or flatMap would throw a fatal one
-                            ? Mono.<T>error(SharedErrors.forAnother(failure)).hide() : load;
-                })
-                .onErrorReturn(load).flatMap(result -> result).toFuture();
+        return new CacheCall<>(present.locks, present.options, builders, entry, loader).result().toFuture();
     }
 
-    /** Empty for a miss. A cached {@code null} is a completion. Fails if the cache has no such lookup. */
-    @SuppressWarnings("unchecked") // as in the cache itself
-    private static <T> Mono<Signal<T>> lookup(Cache cache, Object key) {
-        return Mono.fromSupplier(() -> cache.retrieve(key)).flatMap(answer -> Mono.fromFuture(answer, true)
-                .map(found -> {
-                    T value = (T) (found instanceof Cache.ValueWrapper wrapper ? wrapper.get() : found);
-                    return value == null ? Signal.<T>complete() : Signal.next(value);
-                })
-                .onErrorResume(failure -> Mono.just(Signal.error(failure))));
+    /** The entry was evicted or replaced. Neither blocks nor throws. */
+    void changed(String entryName) {
+        String lockKey = CacheEntry.lockKey(entryName);
+        CacheCall<?> builder = builders.get(lockKey);
+        // The query goes first, or it could find the lock of the flight that replaces the local one.
+        Mono.fromSupplier(this::locking).map(Locking::locks)
+                .flatMap(present -> present.query(lockKey).filter(OWNER_VALUE)
+                        .flatMap(owner -> present.release(lockKey, owner)))
+                .onErrorComplete() // the locks log their own outages
+                .subscribe();
+        if (builder != null) {
+            builder.evict();
+        }
     }
 
-    private static <R> R loading(String entry, Supplier<R> call) {
-        String outer = LOADING.get();
-        LOADING.set(entry);
-        try {
-            return call.get();
-        } finally {
-            LOADING.set(outer);
+    /** The caches with these names were cleared. */
+    void cleared(Predicate<String> names) {
+        // Listed first, so that the builders that replace these are spared.
+        builders.values().stream().filter(builder -> names.test(builder.cacheName())).toList()
+                .forEach(CacheCall::evict);
+    }
+
+    private @Nullable Locking locking() {
+        if (locking == null) {
+            locks.ifUnique(unique -> locking = new Locking(unique, options.get()));
         }
+        return locking;
     }
 }

@@ -1,0 +1,64 @@
+package io.redislock.spring.boot.internal.cache;
+
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.ReactiveRedisLocks;
+import java.lang.reflect.Method;
+import java.util.Collection;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import org.reactivestreams.Publisher;
+import org.springframework.cache.annotation.AnnotationCacheOperationSource;
+import org.springframework.cache.interceptor.CacheOperationSource;
+import org.springframework.cache.interceptor.CacheableOperation;
+import org.springframework.core.KotlinDetector;
+import org.springframework.util.ReflectionUtils;
+
+/** Warns of a reactive {@code @Cacheable} on a named cache that lacks {@code sync}, and so never joins a flight. */
+final class MissingSync {
+
+    private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
+
+    private final Set<String> names;
+    private final boolean anyNamed;
+    private final Set<Class<?>> checked = ConcurrentHashMap.newKeySet();
+
+    MissingSync(Set<String> names) {
+        this.names = names;
+        this.anyNamed = !Set.of("*").containsAll(names);
+    }
+
+    void check(Class<?> bean) {
+        if (!anyNamed || !checked.add(bean)) {
+            return;
+        }
+        CacheOperationSource annotations = new AnnotationCacheOperationSource(false);
+        try {
+            Stream.of(ReflectionUtils.getUniqueDeclaredMethods(bean, ReflectionUtils.USER_DECLARED_METHODS))
+                    .filter(MissingSync::isReactive)
+                    .forEach(method -> check(bean, method, annotations));
+        } catch (IllegalStateException | LinkageError unreadable) { // Spring reports it, if it matters
+            LOG.debug("Cannot read the cache annotations of " + bean.getName(), unreadable);
+        }
+    }
+
+    private void check(Class<?> bean, Method method, CacheOperationSource annotations) {
+        Stream.ofNullable(annotations.getCacheOperations(method, bean)).flatMap(Collection::stream)
+                .filter(operation -> operation instanceof CacheableOperation cacheable && !cacheable.isSync())
+                .flatMap(operation -> operation.getCacheNames().stream())
+                .filter(names::contains)
+                .findFirst()
+                .ifPresent(name -> LOG.warn("redislock.single-flight-caches names the cache " + WireText.shown(name)
+                        + ", but every caller of " + bean.getName() + "." + method.getName()
+                        + " that misses loads for itself. Add sync = true to its @Cacheable."));
+    }
+
+    private static boolean isReactive(Method method) {
+        return Publisher.class.isAssignableFrom(method.getReturnType())
+                || CompletableFuture.class.isAssignableFrom(method.getReturnType())
+                || KotlinDetector.isSuspendingFunction(method);
+    }
+}

@@ -1,0 +1,19 @@
+package io.redislock.spring.boot.internal.cache;
+
+import java.util.Optional;
+import org.springframework.cache.Cache;
+import org.springframework.data.redis.cache.RedisCacheWriter;
+
+/** Identifies a {@code RedisCache}, even behind a decorator of the application's own. */
+record RedisStorage(RedisCacheWriter writer, String name) {
+
+    /** Empty for any other kind of cache. */
+    static Optional<RedisStorage> of(Cache cache) {
+        try {
+            return cache.getNativeCache() instanceof RedisCacheWriter writer
+                    ? Optional.of(new RedisStorage(writer, cache.getName())) : Optional.empty();
+        } catch (UnsupportedOperationException none) { // Spring's caching never asks, so such a cache works
+            return Optional.empty();
+        }
+    }
+}
