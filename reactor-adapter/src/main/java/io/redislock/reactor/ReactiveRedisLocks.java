@@ -592,7 +592,9 @@ public interface ReactiveRedisLocks {
      *
      * <p>A flight uses the functions, lease options and context of its first caller, without that caller's enclosing
      * locks, blocked thread and, under the starter, transaction. All callers get the same object, so <b>the key must
-     * identify the value</b>, including its tenant and type. Evicting the value does not stop a running flight.
+     * identify the value</b>, including its tenant and type. Evicting the value does not stop a running flight, so
+     * put a version into the key if the source can change meanwhile. Give the computation a timeout: one that hangs
+     * keeps the key busy for the maximum hold.
      *
      * <p>Emits the value, and is empty if the computation is. Fails with the error of the caller's own lookup, with
      * that of the flight as {@link #withLock(String, LockOptions, Function)} does, or with

@@ -23,7 +23,7 @@ record Reports(ReactiveRedisLocks locks, ReactiveRedisTemplate<String, String> r
         String key = "report:" + tenant + ":" + id;
         return locks.singleFlight("rebuild:" + key, REBUILD,
                 Mono.defer(() -> redis.opsForValue().get(key)),
-                lock -> build(tenant, id)
+                lock -> build(tenant, id).timeout(Duration.ofSeconds(20))
                         .delayUntil(built -> redis.opsForValue().set(key, built, Duration.ofMinutes(10))));
     }
     // end
@@ -43,10 +43,12 @@ record Reports(ReactiveRedisLocks locks, ReactiveRedisTemplate<String, String> r
     Mono<String> reportAtAnyCost(String tenant, String id) {
         String key = "report:" + tenant + ":" + id;
         Mono<String> lookup = Mono.defer(() -> redis.opsForValue().get(key)).onErrorComplete(DataAccessException.class);
-        return locks.singleFlight("rebuild:" + key, REBUILD, lookup, lock -> build(tenant, id)
-                        .delayUntil(built -> redis.opsForValue().set(key, built, Duration.ofMinutes(10))
-                                .onErrorComplete(DataAccessException.class)))
-                .onErrorResume(unavailable().or(LockLostException.class::isInstance), noLock -> build(tenant, id));
+        return locks.singleFlight("rebuild:" + key, REBUILD, lookup,
+                        lock -> build(tenant, id).timeout(Duration.ofSeconds(20))
+                                .delayUntil(built -> redis.opsForValue().set(key, built, Duration.ofMinutes(10))
+                                        .onErrorComplete(DataAccessException.class)))
+                .onErrorResume(unavailable().or(LockLostException.class::isInstance),
+                        noLock -> build(tenant, id).timeout(Duration.ofSeconds(20)));
     }
     // end
 

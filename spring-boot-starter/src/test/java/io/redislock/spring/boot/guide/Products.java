@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.guide;
 
+import java.time.Duration;
 import org.springframework.cache.annotation.Cacheable;
 import org.springframework.cache.annotation.EnableCaching;
 import org.springframework.stereotype.Service;
@@ -22,7 +23,7 @@ class Products {
 
     @Cacheable(cacheNames = "products", sync = true)
     public Mono<String> description(String id) {
-        return catalog.describe(id);
+        return catalog.describe(id).timeout(Duration.ofSeconds(20));
     }
 }
 // end
