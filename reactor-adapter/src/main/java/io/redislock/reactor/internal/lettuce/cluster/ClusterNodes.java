@@ -10,6 +10,7 @@ import io.lettuce.core.cluster.models.partitions.RedisClusterNode;
 import io.redislock.reactor.internal.lettuce.command.Redirection;
 import io.redislock.reactor.internal.lettuce.connection.Endpoint;
 import io.redislock.reactor.internal.lettuce.connection.HiddenField;
+import io.redislock.reactor.internal.lettuce.connection.MirroredClient;
 import io.redislock.reactor.internal.time.LibraryThreads;
 import io.redislock.reactor.internal.time.Log;
 import java.util.ArrayList;
@@ -17,7 +18,6 @@ import java.util.Collections;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
@@ -40,7 +40,6 @@ final class ClusterNodes {
     private final RedisClusterClient cluster;
     private final RedisClient client;
     private final List<RedisURI> seeds;
-    private final Predicate<RedisClusterNode> filter;
     private final Map<String, Endpoint> endpoints = new ConcurrentHashMap<>();
     /** The addresses to which a temporary connection is under way. */
     private final Set<String> visited = ConcurrentHashMap.newKeySet();
@@ -54,22 +53,18 @@ final class ClusterNodes {
         this.cluster = cluster;
         this.client = client;
         this.seeds = seeds(cluster);
-        this.filter = cluster.getOptions() instanceof ClusterClientOptions options
-                ? options.getNodeFilter() : node -> true;
     }
 
     static List<RedisURI> seeds(RedisClusterClient cluster) {
         List<RedisURI> seeds = new ArrayList<>();
         Object uris = HiddenField.CLUSTER_URIS.of(cluster, "the credentials of the client");
-        ((Iterable<?>) Objects.requireNonNull(uris)).forEach(uri -> seeds.add((RedisURI) uri));
+        ((Iterable<?>) uris).forEach(uri -> seeds.add((RedisURI) uri));
         return seeds;
     }
 
     /** A client for the nodes, because the connections of a Cluster client follow redirects by themselves. */
     static RedisClient standalone(RedisClusterClient cluster) {
-        RedisClient client = RedisClient.create(cluster.getResources());
-        client.setOptions(cluster.getOptions());
-        return client;
+        return new MirroredClient(cluster, cluster.getResources(), new RedisURI());
     }
 
     ClientOptions options() {
@@ -115,9 +110,13 @@ final class ClusterNodes {
 
     private Mono<NodeView> parsed(String source, Mono<String> clusterNodes) {
         return clusterNodes.publishOn(LibraryThreads.connecting())
-                .map(reply -> accept(NodeView.parse(source, reply, filter)))
+                .map(reply -> accept(NodeView.parse(source, reply, nodeFilter())))
                 .doOnError(failure -> LOG.debug("No topology from {}: {}", source, failure.getMessage()))
                 .onErrorComplete();
+    }
+
+    private Predicate<RedisClusterNode> nodeFilter() {
+        return cluster.getOptions() instanceof ClusterClientOptions options ? options.getNodeFilter() : node -> true;
     }
 
     /** An old address may belong to another Cluster by now, whose view must not attract any slots. */

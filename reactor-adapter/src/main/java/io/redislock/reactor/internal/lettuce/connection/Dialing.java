@@ -69,7 +69,11 @@ public final class Dialing<T> {
             Supplier<? extends CompletionStage<T>> connecting) {
         Duration limit = client.getOptions().getSocketOptions().getConnectTimeout().plus(address.getTimeout())
                 .multipliedBy(1L + address.getSentinels().size()).plus(ALLOWANCE);
-        return within(limit, client, connecting);
+        return Dialing.<T>within(limit, client, connecting).doOnNext(made -> {
+            if (made instanceof StatefulConnection<?, ?> connection) {
+                HiddenField.checkChannel(client, connection);
+            }
+        });
     }
 
     /** The same for a method of Lettuce that blocks until it has connected. */

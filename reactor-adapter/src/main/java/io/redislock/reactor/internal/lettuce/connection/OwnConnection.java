@@ -58,14 +58,24 @@ public final class OwnConnection extends OwnConnections {
     @Override
     public Mono<Connections> connecting(Consumer<StatefulRedisConnection<String, String>> onOpened) {
         Consumer<StatefulRedisConnection<String, String>> opened = onOpened.andThen(made -> made.addListener(handoff));
-        return first().doOnNext(opened).map(first -> {
+        Mono<PrimaryConnection> connected = first().doOnNext(opened).map(first -> {
+            warnIfAddressIsUnknown();
             PrimaryConnection server = new PrimaryConnection(primary().doOnNext(opened), first.getOptions());
             server.replace(first);
-            if (uris.size() <= 1 && hasSentinels()) {
-                endpoints.subscribe(only -> server.watch.update(new SentinelWatch(only.get(0), server).start()));
-            }
-            return new SingleServer(server, beside(), subscriber(), unusedKey);
+            return server;
         });
+        Mono<PrimaryConnection> watched = uris.size() <= 1 && hasSentinels()
+                ? endpoints.flatMap(only -> SentinelWatch.over(only.get(0), connected)) : connected;
+        return watched.map(server -> new SingleServer(server, beside(), subscriber(), unusedKey));
+    }
+
+    /** The client has connected, so it has an address: in a field that is out of reach, or in a subclass. */
+    private void warnIfAddressIsUnknown() {
+        RedisURI known = firstAddress();
+        if (known.getHost() == null && known.getSocket() == null && known.getSentinels().isEmpty()) {
+            HiddenField.SERVER_URI.warnOnce(client, "They can open no further connection, which they need to leave a "
+                    + "silent or replaced primary, to wait for replicas and for Pub/Sub. Give the builder a uri.");
+        }
     }
 
     private Mono<StatefulRedisConnection<String, String>> first() {

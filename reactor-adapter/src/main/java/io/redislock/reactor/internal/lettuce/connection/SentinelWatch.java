@@ -11,6 +11,7 @@ import java.net.SocketAddress;
 import java.time.Duration;
 import java.util.List;
 import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
@@ -41,26 +42,40 @@ final class SentinelWatch {
 
     private final Endpoint endpoint;
     private final PrimaryConnection server;
+    private final RemoteAddresses addresses;
     private final FailoverDetector detector;
     private final BooleanSupplier shutDown;
 
-    SentinelWatch(Endpoint endpoint, PrimaryConnection server) {
+    private SentinelWatch(Endpoint endpoint, PrimaryConnection server, RemoteAddresses addresses) {
         this.endpoint = endpoint;
         this.server = server;
+        this.addresses = addresses;
         this.detector = new FailoverDetector(endpoint.uri.getSentinels().size(), endpoint.sentinels.epoch());
         this.shutDown = HiddenField.shutdownOf(endpoint.client);
     }
 
-    /** Watches until the result is disposed, or the client is shut down. */
-    Disposable start() {
+    /** Connects, and then watches until the connection is closed or the client shut down. Must not be cancelled. */
+    static Mono<PrimaryConnection> over(Endpoint endpoint, Mono<PrimaryConnection> connecting) {
+        RemoteAddresses addresses = new RemoteAddresses();
+        return connecting.doFirst(() -> endpoint.client.addListener(addresses))
+                .doOnNext(server -> server.watch.update(new SentinelWatch(endpoint, server, addresses).start()))
+                .doOnError(failure -> endpoint.client.removeListener(addresses));
+    }
+
+    private Disposable start() {
         return Flux.range(0, endpoint.uri.getSentinels().size())
                 .flatMap(index -> new Poller(index).run(), Integer.MAX_VALUE)
+                .doFinally(end -> endpoint.client.removeListener(addresses))
                 .subscribe();
+    }
+
+    private @Nullable SocketAddress addressInUse() {
+        return addresses.of(server.connection());
     }
 
     private Mono<?> poll(int index, SentinelConnection sentinel) {
         return sentinel.report().map(SentinelRanking::epochOf).flatMap(epoch -> {
-            Step step = detector.onEpoch(index, epoch, server.remoteAddress(), endpoint.sentinels.epoch());
+            Step step = detector.onEpoch(index, epoch, addressInUse(), endpoint.sentinels.epoch());
             return step == Step.ASK_FOR_ADDRESS
                     ? sentinel.primaryAddresses().doOnNext(primary -> leaveIfReplaced(epoch, primary))
                     : Mono.empty();
@@ -68,7 +83,7 @@ final class SentinelWatch {
     }
 
     private void leaveIfReplaced(long epoch, List<SocketAddress> primary) {
-        SocketAddress inUse = server.remoteAddress();
+        SocketAddress inUse = addressInUse();
         Step step = detector.onAddress(epoch, primary, inUse);
         if (step == Step.LEAVE) {
             server.leaveDeposed(HOLD_OFF);
