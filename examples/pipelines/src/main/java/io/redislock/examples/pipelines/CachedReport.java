@@ -21,6 +21,8 @@ import reactor.core.publisher.Mono;
  *
  * <p>The callers of one process share a flight, and with it one lock. The lock saves work here, it does not guard
  * anything: should one be lost, two build the same, and the cache has the later one.
+ *
+ * <p>Deleting an entry does not stop a running build. If the source can change during one, put its version into the ID.
  */
 final class CachedReport {
 
