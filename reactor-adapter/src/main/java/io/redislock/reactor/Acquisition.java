@@ -3,6 +3,7 @@ package io.redislock.reactor;
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.internal.composed.NestedCall;
+import io.redislock.reactor.internal.composed.Ownership;
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.holding.Leases;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
@@ -40,14 +41,25 @@ record Acquisition(Leases leases, Engine engine, Closing closing, LockTable tabl
                 several.servedBy(engine);
                 waiter.whenWaiting(several::waits);
             }
+            Ownership around = Ownership.around(context);
+            if (around != null) {
+                waiter.whenWaiting(() -> waits(around, several));
+            }
             WorkScope enclosing = call.enclosing();
             if (enclosing == null) {
                 return ownLease(several != null);
             }
             RedisLock joined = new NestedCall(leases, waiter.key(), options).join(enclosing, context);
             Mono<RedisLock> lock = joined == null ? ownLease(several != null) : unlessRefused(joined, nested, context);
-            return nested ? lock : jobOfLeader(lock, enclosing, several);
+            return nested ? lock : jobOfLeader(lock, enclosing, several, Ownership.of(context));
         });
+    }
+
+    private void waits(Ownership around, CallContext.@Nullable Part several) {
+        around.warnIfOwn(leases, waiter.key());
+        if (several != null) {
+            several.waits();
+        }
     }
 
     private Mono<RedisLock> ownLease(boolean oneOfSeveral) {
@@ -67,12 +79,15 @@ record Acquisition(Leases leases, Engine engine, Closing closing, LockTable tabl
         return Mono.error(Unavailable.closed(waiter.key()));
     }
 
-    private Mono<RedisLock> jobOfLeader(Mono<RedisLock> lock, WorkScope term, CallContext.@Nullable Part several) {
+    private Mono<RedisLock> jobOfLeader(Mono<RedisLock> lock, WorkScope term, CallContext.@Nullable Part several,
+            @Nullable Ownership owner) {
         return lock.map(job -> ((LockHandle) job).asJobOfLeader()).onErrorResume(
                 error -> error instanceof LockUnavailableException && closing.refusesLock(false), error -> {
                     Mono<RedisLock> refusal = closing.refusal(term, error);
                     if (several != null) {
                         several.giveUpAll(refusal); // or the drain would wait for its earlier keys
+                    } else if (owner != null) {
+                        owner.giveUpAll(refusal);
                     }
                     return refusal;
                 });
@@ -85,6 +100,13 @@ record Acquisition(Leases leases, Engine engine, Closing closing, LockTable tabl
 
     @Override
     public void delivered(RedisLock lock, ContextView context) {
+        Ownership owner = Ownership.of(context);
+        if (owner != null) {
+            if (!owner.add((LockHandle) lock, options.isFinishOnCancel())) {
+                abandon(lock, context);
+            }
+            return;
+        }
         WorkScope scope = CallContext.of(context).acquiringFor();
         if (scope == null) {
             ((LockHandle) lock).onUsed();

@@ -11,6 +11,7 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.Sharing;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.composed.Ownership;
 import io.redislock.reactor.internal.flight.Flights;
 import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.holding.Closing;
@@ -198,6 +199,13 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         if (options.isFenced()) {
             lockKey.companion(); // throws if the key cannot have one
         }
+        // An owned acquisition keeps its context, which an operator such as cache() would empty on a cancel.
+        return Mono.deferContextual(context -> Ownership.of(context) == null
+                ? acquisition(lockKey, options, emptyWhenBusy)
+                : acquisition(lockKey, options.aroundWork(), emptyWhenBusy).contextWrite(Function.identity()));
+    }
+
+    private Mono<RedisLock> acquisition(LockKey lockKey, LockOptions options, boolean emptyWhenBusy) {
         return signals.detached(lockKey, () -> new Acquisition(leases, engine, closing, table, options,
                 table.newWaiter(leases, lockKey, options, emptyWhenBusy), scheduler));
     }

@@ -22,7 +22,7 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /** The user's handle. What it returns keeps it reachable, because a lease without a handle is no longer renewed. */
-final class LockHandle implements Grant {
+final class LockHandle implements RedisLock, Grant {
 
     private final HeldLease held;
     private final ReentrantHolders.Holder holder;
@@ -41,6 +41,11 @@ final class LockHandle implements Grant {
 
     RedisLock asJobOfLeader() {
         holder.markJobOfLeader();
+        return this;
+    }
+
+    @Override
+    public RedisLock handle() {
         return this;
     }
 
@@ -73,6 +78,11 @@ final class LockHandle implements Grant {
     public @Nullable Grant join(ContextView acquisition) {
         ReentrantHolders.Holder joined = holder.join(acquisition);
         return joined == null ? null : new LockHandle(held, joined, first);
+    }
+
+    @Override
+    public boolean isReleasedByHolder() {
+        return !holder.isOpen();
     }
 
     private boolean hasLeft() {

@@ -1,13 +1,18 @@
 package io.redislock.reactor;
 
 import io.redislock.LockLoss;
+import io.redislock.LockOptions;
 import io.redislock.LockState;
+import io.redislock.reactor.internal.composed.OwnedAcquisition;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
+import org.reactivestreams.Publisher;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
@@ -41,7 +46,73 @@ public interface RedisLock {
      * @param context a Reactor context
      */
     static Optional<RedisLock> current(ContextView context) {
-        return Optional.ofNullable(WorkScope.current(context)).map(WorkScope::lock);
+        return Optional.ofNullable(WorkScope.current(context)).map(WorkScope::lock)
+                .map(guard -> (RedisLock) guard.handle());
+    }
+
+    /**
+     * Runs work under the lock that any acquisition emits, and releases it on completion, error or cancellation. Unlike
+     * {@code Mono.usingWhen}, it is safe with any operator after {@code acquire}, renews the lease, and cancels the
+     * work when the lock is lost.
+     *
+     * <pre>{@code
+     * Mono<Receipt> receipt = RedisLock.usingWhen(
+     *         locks.acquireOrFail("order:7", locks.defaults().noWait().finishOnCancel())
+     *                 .retryWhen(Retry.backoff(5, Duration.ofMillis(100)).jitter(0.5).filter(busy())
+     *                         .onRetryExhaustedThrow((retry, last) -> last.failure())),
+     *         lock -> charge(order));
+     * }</pre>
+     *
+     * <p>Prefer {@link ReactiveRedisLocks#withLock(String, LockOptions, Function) withLock} where its options suffice:
+     * it keeps its place in the queue, and is woken when the lock is released.
+     *
+     * <p>Emits the work's value after the release. Completes empty when the work or the acquisition does. Fails with
+     * the unchanged error of either, with {@link io.redislock.LockLostException} after a loss, and with
+     * {@link IllegalStateException} if the emitted lock was released already. Cancelling stops the acquisition or the
+     * work, and then releases. Work that has begun finishes instead if any of its locks was acquired with
+     * {@link LockOptions#finishOnCancel()}.
+     *
+     * <p><b>It owns every lock that {@code acquire} or {@code acquireOrFail} grants within the acquisition</b>, emitted
+     * or not, so {@code acquire(a).then(acquire(b))} holds both. Each is renewed according to its own
+     * {@link LockOptions#aroundWork()}, and is released when the work has ended or cannot begin any more. You may
+     * release one earlier. Losing any other that was granted before the work prevents or cancels the work. The work is
+     * guarded as under {@code withLock}, and {@link #current()} is the emitted lock.
+     *
+     * <ul>
+     * <li>Steps within the acquisition are not guarded, so writes belong in the work. A minimum hold applies only if
+     *     the work begins.
+     * <li>A second acquisition of an owned key waits like any other. If a step after the grant can fail and be retried,
+     *     it must release the lock first.
+     * <li>Ownership travels in the Reactor context. A cached or shared publisher within the acquisition would lose its
+     *     lock when its first subscriber ends, so it must use {@code withLock}.
+     * <li>It does not own the locks that are acquired by the work, or inside a scoped call such as {@code withLock} or
+     *     {@code singleFlight}.
+     * <li>A handle that was acquired earlier, or a mock, gets only two things: its loss cancels the work, and it is
+     *     released. Where a decorator's handle is not emitted, the lock behind it is released directly.
+     * </ul>
+     *
+     * @param <T> the type of the work's value
+     * @param acquisition emits the lock; subscribed to once for each subscription
+     * @param work is given the emitted lock; must not block
+     * @return the work's value; empty when no lock was emitted
+     */
+    static <T> Mono<T> usingWhen(Mono<? extends RedisLock> acquisition,
+            Function<? super RedisLock, ? extends Mono<? extends T>> work) {
+        return OwnedAcquisition.<T>around(acquisition, work).one();
+    }
+
+    /**
+     * As {@link #usingWhen}, for work with any number of values. Emits them as they come, and completes or fails after
+     * the release. It is empty, fails and is cancelled in the same way.
+     *
+     * @param <T> the type of the work's values
+     * @param acquisition emits the lock; subscribed to once for each subscription
+     * @param work is given the emitted lock; must not block
+     * @return the work's values; empty when no lock was emitted
+     */
+    static <T> Flux<T> usingWhenMany(Mono<? extends RedisLock> acquisition,
+            Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
+        return OwnedAcquisition.<T>around(acquisition, work).many();
     }
 
     /** {@return the key as the caller gave it, without a configured prefix} */

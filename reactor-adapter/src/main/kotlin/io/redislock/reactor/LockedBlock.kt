@@ -6,6 +6,7 @@ import io.redislock.RedisLockException
 import io.redislock.internal.lease.WorkErrors
 import io.redislock.reactor.internal.composed.Candidacy
 import io.redislock.reactor.internal.work.GuardedWork
+import io.redislock.reactor.internal.work.HandleGuard
 import io.redislock.reactor.internal.work.WorkEnd
 import io.redislock.reactor.internal.work.WorkScope
 import kotlin.coroutines.ContinuationInterceptor
@@ -49,7 +50,7 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
     val scope = WorkScope(caller.reactor())
     val lock = checkNotNull(contextWrite(scope::acquiring).awaitLock()) { "busy is an error here" }
     val ended = Sinks.empty<Unit>()
-    scope.begin(lock) { ended.tryEmitEmpty() }
+    scope.begin(HandleGuard(lock)) { ended.tryEmitEmpty() }
     val running = scope.hold { lock.loss().isPresent || (!finishOnCancel && caller[Job]?.isCancelled == true) }
     val outcome =
         runCatching {

@@ -14,7 +14,7 @@ import java.util.TreeMap;
 /** A call, or one term of a candidate, as the application has seen it. What has not happened is at {@code NEVER}. */
 final class Call {
 
-    enum Form { WITH_LOCK, WITH_LOCK_MANY, CALLABLE, ACQUIRE, WITH_LOCKS, LEADER, TAKE, FLIGHT }
+    enum Form { WITH_LOCK, WITH_LOCK_MANY, CALLABLE, ACQUIRE, USING_WHEN, WITH_LOCKS, LEADER, TAKE, FLIGHT }
 
     final Instance instance;
     final Form form;

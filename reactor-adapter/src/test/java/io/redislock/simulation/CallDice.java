@@ -63,7 +63,8 @@ record CallDice(Scenario scenario, Dice dice) {
 
     private Form form() {
         return sometimes(Feature.OTHER_FORMS)
-                ? dice.oneOf(List.of(Form.WITH_LOCK_MANY, Form.CALLABLE, Form.ACQUIRE)) : Form.WITH_LOCK;
+                ? dice.oneOf(List.of(Form.WITH_LOCK_MANY, Form.CALLABLE, Form.ACQUIRE, Form.USING_WHEN))
+                : Form.WITH_LOCK;
     }
 
     long work() {

@@ -62,6 +62,8 @@ final class Caller {
                     lock -> recorded(call, Map.of(key, lock), Mono.empty()).subscribe());
             case ACQUIRE -> Mono.usingWhen(locks.acquireOrFail(key, call.options),
                     lock -> Mono.firstWithSignal(work.apply(lock), lock.lost().then()), RedisLock::release);
+            case USING_WHEN -> RedisLock.usingWhen(locks.acquireOrFail(key, call.options)
+                    .delayUntil(lock -> sleep(0)), work); // a cancel in this gap drops the lock
             case FLIGHT -> world.cache.get(call, this, dice, work);
             case TAKE -> {
                 long pause = dice.between(2 * MILLI, 100 * MILLI);

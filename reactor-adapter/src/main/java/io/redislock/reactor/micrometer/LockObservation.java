@@ -51,6 +51,10 @@ final class LockObservation {
         }
     }
 
+    boolean hasEnded() {
+        return ended.get();
+    }
+
     boolean isOff() {
         return observation.isNoop();
     }

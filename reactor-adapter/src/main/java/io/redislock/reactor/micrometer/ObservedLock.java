@@ -4,11 +4,13 @@ import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.LockState;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.composed.Ownership;
 import io.redislock.reactor.internal.work.Evictable;
 import io.redislock.reactor.internal.work.WorkContext;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.OptionalLong;
+import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
@@ -25,6 +27,25 @@ record ObservedLock(RedisLock lock, LockObservation lease) implements RedisLock,
     public Mono<Boolean> release() {
         return lock.release().transformDeferredContextual((release, holder) ->
                 release.doOnTerminate(() -> ended(holder)).doOnCancel(() -> ended(holder)));
+    }
+
+    /** If an operator drops this handle, {@link RedisLock#usingWhen} releases only the lock behind it. */
+    RedisLock endingWithItsOwner(ContextView acquisition) {
+        Ownership owner = Ownership.of(acquisition);
+        if (owner != null) {
+            owner.attach(new Disposable() {
+                @Override
+                public void dispose() {
+                    ended(acquisition);
+                }
+
+                @Override
+                public boolean isDisposed() {
+                    return lease.hasEnded();
+                }
+            });
+        }
+        return this;
     }
 
     private void ended(ContextView holder) {

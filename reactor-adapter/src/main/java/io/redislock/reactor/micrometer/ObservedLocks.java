@@ -70,7 +70,7 @@ public final class ObservedLocks implements ReactiveRedisLocks {
             Mono<RedisLock> leased = acquisition.map(lock -> {
                 waiting.end("acquired", null);
                 LockObservation lease = LockObservation.start("redislock.lease", key, options, context, registry);
-                return lease.isOff() ? lock : new ObservedLock(lock, lease);
+                return lease.isOff() ? lock : new ObservedLock(lock, lease).endingWithItsOwner(context);
             });
             return waiting.isOff() ? leased : leased
                     .doOnSuccess(lock -> waiting.end("not_acquired", null)) // unless it has ended before

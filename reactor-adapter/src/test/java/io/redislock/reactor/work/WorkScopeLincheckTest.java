@@ -4,7 +4,8 @@ import static io.redislock.reactor.support.Interleavings.check;
 import static io.redislock.reactor.support.Interleavings.explore;
 import static io.redislock.reactor.support.Interleavings.inParallel;
 
-import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.work.Guard;
+import io.redislock.reactor.internal.work.HandleGuard;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.reactor.support.Interleavings;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -16,7 +17,7 @@ import reactor.util.context.Context;
 @Tag("thorough")
 class WorkScopeLincheckTest {
 
-    private static final RedisLock LOCK = Interleavings.unusedLock();
+    private static final Guard LOCK = new HandleGuard(Interleavings.unusedLock());
 
     @Test
     void holdKeepsEveryLockThatItFindsAndEachIsReleasedOnce() {

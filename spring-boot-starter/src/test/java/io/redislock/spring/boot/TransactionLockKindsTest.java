@@ -2,6 +2,8 @@ package io.redislock.spring.boot;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
 import io.redislock.testsupport.Await;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -17,7 +19,7 @@ class TransactionLockKindsTest extends TransactionFixture {
     private static final String WARNING = "which commits after the lock";
 
     @ParameterizedTest
-    @ValueSource(strings = {"keys", "readLock", "reentrant"})
+    @ValueSource(strings = {"keys", "readLock", "reentrant", "usingWhen"})
     void cancelWaitsForTheRollback(String kind) {
         runner().run(context -> {
             Accounts accounts = context.getBean(Accounts.class);
@@ -25,6 +27,8 @@ class TransactionLockKindsTest extends TransactionFixture {
             cancelDuring("work", switch (kind) {
                 case "keys" -> accounts.twoKeys(work);
                 case "readLock" -> accounts.reading(work);
+                case "usingWhen" -> RedisLock.usingWhen(context.getBean(ReactiveRedisLocks.class).acquireOrFail(KEY),
+                        lock -> accounts.reentrant(KEY, work));
                 default -> accounts.locked(accounts.reentrant(KEY, work));
             });
 

@@ -10,7 +10,6 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.work.Grant;
-import io.redislock.reactor.internal.work.GuardedWork;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -52,13 +51,13 @@ public record NestedCall(Object issuer, LockKey key, LockOptions options) {
                 continue;
             }
             // A new lease would hide from the work that others may have held the key in between.
-            LockLostException loss = GuardedWork.lossOf(grant);
+            LockLostException loss = grant.lossError();
             if (loss != null) {
                 throw loss;
             }
             Grant joined = grant.join(acquisition);
             if (joined != null) {
-                return joined;
+                return (RedisLock) joined.handle();
             }
         }
         if (refusal != null) {

@@ -5,6 +5,7 @@ import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.GuardedWork;
 import java.util.Objects;
 import java.util.function.Function;
@@ -80,8 +81,8 @@ public final class SingleFlight {
 
     /** Takes the wrappers out of the context, or a call inside the lookup or the computation would inherit them. */
     private static <T> Mono<T> served(Function<Wrappers, Mono<T>> call) {
-        return Mono.deferContextual(context ->
-                call.apply(Wrappers.of(context)).contextWrite(inner -> inner.delete(Wrappers.class)));
+        return Mono.deferContextual(context -> call.apply(Wrappers.of(context))
+                .contextWrite(inner -> CallContext.unowned(inner.delete(Wrappers.class))));
     }
 
     private static <T> Loader<T> loader(ReactiveRedisLocks locks, String key, LockOptions options, Mono<T> lookup,

@@ -197,7 +197,7 @@ public final class ReentrantHolders extends Closing.Pending {
             });
         }
 
-        private boolean isOpen() {
+        public boolean isOpen() {
             return state == State.OPEN;
         }
 

@@ -1,13 +1,15 @@
 package io.redislock.reactor.internal.work;
 
 import io.redislock.LockOptions;
+import io.redislock.LockState;
 import io.redislock.internal.protocol.LockKey;
-import io.redislock.reactor.RedisLock;
 import org.jspecify.annotations.Nullable;
 import reactor.util.context.ContextView;
 
 /** A lock as the engine granted it, before any decorator. Nested calls find it in the {@link WorkScope}. */
-public interface Grant extends RedisLock {
+public interface Grant extends Guard {
+
+    LockState state();
 
     LockKey lockKey();
 
@@ -16,6 +18,9 @@ public interface Grant extends RedisLock {
 
     /** Identifies the locks instance. */
     Object issuer();
+
+    /** Whether {@link #release()} was subscribed to. The engine's own release, as after a loss, does not count. */
+    boolean isReleasedByHolder();
 
     /** The lock is put to use, so {@link LockOptions#holdAtLeast} applies, and any suspended limits begin. */
     void onUsed();

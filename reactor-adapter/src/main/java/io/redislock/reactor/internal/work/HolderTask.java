@@ -1,7 +1,6 @@
 package io.redislock.reactor.internal.work;
 
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.Log;
@@ -145,7 +144,7 @@ final class HolderTask implements Disposable {
     /** The holders that wait for one scheduler: whether their queue moves, and when it was reported. */
     private static final class Backlog {
 
-        private static final Log LOG = Log.of(RedisLock.class);
+        private static final Log LOG = Log.of("io.redislock.reactor.RedisLock");
         private static final Map<Scheduler, Backlog> ALL = new WeakHashMap<>();
 
         private final AtomicInteger starts = new AtomicInteger();

@@ -4,7 +4,6 @@ import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.LeaseClock;
 import io.redislock.internal.protocol.LockKey;
-import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.time.Time;
 import java.lang.ref.WeakReference;
 import java.time.Duration;
@@ -65,8 +64,8 @@ public final class WorkScope extends RevocableWork {
     private boolean askedWhileClosing;
     private volatile @Nullable Grants grants;
     private volatile @Nullable Scheduler scheduler;
-    /** What the work is given, which may be a decorator's handle or stand for several grants. */
-    private volatile @Nullable RedisLock lock;
+    /** Present while the scope is running. It may stand for a decorator's handle, or for several grants. */
+    private volatile @Nullable Guard lock;
     /** These three are guarded by the monitor. */
     private int running;
     private @Nullable Runnable onEnd;
@@ -144,12 +143,12 @@ public final class WorkScope extends RevocableWork {
     // ---- running ---------------------------------------------------------------------------------------------------
 
     /**
-     * The work begins, and counts until {@link #exit}. Check {@link RedisLock#isAcquired()} afterwards: closing
+     * The work begins, and counts until {@link #exit}. Check {@link Guard#isAcquired()} afterwards: closing
      * releases a lock at once unless its scope is running.
      *
      * @param release called once, on the thread that brings the count to zero
      */
-    public synchronized void begin(RedisLock acquired, Runnable release) {
+    public synchronized void begin(Guard acquired, Runnable release) {
         running = 1;
         onEnd = release;
         lock = acquired;
@@ -162,7 +161,7 @@ public final class WorkScope extends RevocableWork {
 
     /** The context of the work. */
     public Context within(Context caller) {
-        return CallContext.within(WorkContext.of(Objects.requireNonNull(lock, "running"), caller), this);
+        return CallContext.within(WorkContext.of(Objects.requireNonNull(lock, "running").handle(), caller), this);
     }
 
     @Override
@@ -171,7 +170,7 @@ public final class WorkScope extends RevocableWork {
     }
 
     /** The lock; {@code null} unless the scope is running. */
-    public @Nullable RedisLock lock() {
+    public @Nullable Guard lock() {
         return lock;
     }
 
@@ -240,7 +239,7 @@ public final class WorkScope extends RevocableWork {
 
     /** Completes when the lock is lost or released. */
     public Mono<Void> lockEnded() {
-        RedisLock held = lock;
+        Guard held = lock;
         return held == null ? Mono.empty() : held.lost().then();
     }
 
@@ -297,10 +296,9 @@ public final class WorkScope extends RevocableWork {
     public Flux<LockLostException> enclosingLosses() {
         Flux<LockLostException> losses = Flux.empty();
         for (WorkScope scope = outer; scope != null; scope = scope.outer) {
-            RedisLock enclosing = scope.lock;
+            Guard enclosing = scope.lock;
             if (enclosing != null) {
-                losses = losses.mergeWith(enclosing.lost()
-                        .map(loss -> new LockLostException(enclosing.key(), loss, enclosing.isRevoked())));
+                losses = losses.mergeWith(enclosing.lost().map(enclosing::errorFor));
             }
         }
         return losses;

@@ -1,10 +1,8 @@
 package io.redislock.reactor.internal.work;
 
-import io.redislock.LockLostException;
-import io.redislock.LockOptions;
 import io.redislock.internal.lease.WorkErrors;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.time.Log;
 import java.util.Objects;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -17,7 +15,7 @@ import reactor.core.publisher.Operators;
 import reactor.util.context.Context;
 
 /**
- * One subscription to {@link GuardedWork}: acquires, runs the work, releases, and then signals the outcome.
+ * One subscription to a {@link ScopedCall}: acquires, runs the work, releases, and then signals the outcome.
  *
  * <p>Every call into the work (subscribe, request, cancel) counts in the {@link WorkScope}, so the lock is never
  * released under synchronous work. {@code usingWhen} cannot do this: it releases before it cancels, passes no cancel
@@ -25,19 +23,22 @@ import reactor.util.context.Context;
  *
  * <p>The monitor guards the fields only. No foreign code runs under it.
  */
-final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
+final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
+
+    private static final Log LOG = Log.of("io.redislock.reactor.RedisLock");
 
     private final CoreSubscriber<? super T> actual;
-    private final Function<? super RedisLock, ? extends Publisher<? extends T>> work;
+    private final Function<? super L, ? extends Publisher<? extends T>> work;
     private final boolean single;
-    private final boolean finishOnCancel;
     private final WorkScope scope;
 
     private @Nullable Subscription acquiring;
     private @Nullable Subscription working;
     /** Demand that came before the work was subscribed to. */
     private long requested;
-    private @Nullable RedisLock lock;
+    private @Nullable Guard lock;
+    /** Does not change once there is a lock. */
+    private boolean finishOnCancel;
     private volatile boolean cancelled;
     /** The outcome of the work is settled, and its further signals are ignored. */
     private volatile boolean done;
@@ -47,27 +48,28 @@ final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
     private @Nullable Thread completedOn;
 
     /** @param single whether the first value ends the work, and is held back until the release */
-    WorkSubscriber(CoreSubscriber<? super T> actual, Function<? super RedisLock, ? extends Publisher<? extends T>> work,
-            boolean single, LockOptions options) {
+    WorkSubscriber(CoreSubscriber<? super T> actual, Function<? super L, ? extends Publisher<? extends T>> work,
+            boolean single, boolean finishOnCancel) {
         this.actual = new CallerSignals<>(actual);
         this.work = work;
         this.single = single;
-        this.finishOnCancel = options.isFinishOnCancel();
+        this.finishOnCancel = finishOnCancel;
         this.scope = new WorkScope(actual.currentContext());
     }
 
-    void start(Mono<RedisLock> acquisition) {
+    void start(Mono<L> acquisition, Function<L, Guard> guard) {
         actual.onSubscribe(this);
-        acquisition.subscribe(new LockSubscriber());
+        acquisition.subscribe(new LockSubscriber(guard));
     }
 
-    private void run(RedisLock acquired) {
+    private void run(L acquired, Guard guard) {
         boolean wanted;
         synchronized (this) {
-            lock = acquired;
+            lock = guard;
+            finishOnCancel |= guard.asksToFinishOnCancel();
             acquiring = null;
             wanted = !cancelled;
-            scope.begin(acquired, this::release);
+            scope.begin(guard, this::release);
             if (finishOnCancel) {
                 scope.holdEnclosing(); // under the monitor: the next cancel is ignored, yet would release them
             }
@@ -79,19 +81,18 @@ final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
         callWork(() -> {
             scope.useGrants();
             // Before the work is called: a subscriber in the work would come first, and could delay the loss.
-            acquired.lost().subscribe(loss -> lost(new LockLostException(held().key(), loss, held().isRevoked())),
-                    this::lost);
+            guard.lost().subscribe(loss -> lost(held().errorFor(loss)), this::lost);
             Flux.<T>defer(() -> called(acquired)).contextWrite(scope::within).subscribe(this);
         });
     }
 
-    private RedisLock held() {
+    private Guard held() {
         return Objects.requireNonNull(lock, "acquired");
     }
 
-    private Flux<T> called(RedisLock acquired) {
-        return !acquired.isAcquired() ? Flux.empty() : Flux.from(Objects.requireNonNull(work.apply(acquired), () ->
-                "the work under the lock " + WireText.shown(acquired.key()) + " returned null instead of a publisher"));
+    private Flux<T> called(L acquired) {
+        return !held().isAcquired() ? Flux.empty() : Flux.from(Objects.requireNonNull(work.apply(acquired), () ->
+                "the work under the lock " + WireText.shown(held().key()) + " returned null instead of a publisher"));
     }
 
     private void callWork(Runnable call) {
@@ -125,7 +126,7 @@ final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
 
     @Override
     public void cancel() {
-        RedisLock held;
+        Guard held;
         Subscription waiting;
         synchronized (this) {
             if (cancelled || signalled) {
@@ -223,10 +224,10 @@ final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
     }
 
     private void release() {
-        RedisLock held = held();
+        Guard held = held();
         Mono<Boolean> release = held.release();
         (completedOn == Thread.currentThread() ? WorkEnd.ON_THIS_THREAD.followedBy(release) : release)
-                .subscribe(null, this::signal, () -> signal(GuardedWork.lossOf(held)), currentContext());
+                .subscribe(null, this::signal, () -> signal(held.lossError()), currentContext());
     }
 
     /** @param lockFailure replaces a result of the work, but not its error */
@@ -243,7 +244,7 @@ final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
         }
         if (cancelled) {
             if (finishOnCancel && lock != null && error != null) {
-                GuardedWork.logUnawaited(lock, error);
+                logUnawaited(lock.key(), error);
             }
         } else if (failure != null) {
             if (lock != null) {
@@ -258,10 +259,19 @@ final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
         }
     }
 
+    static void logUnawaited(String key, Throwable failure) {
+        LOG.warn("The work under the lock " + WireText.shown(key) + " failed after its call was cancelled", failure);
+    }
+
     /** Takes the lock even after a cancel, so that it is released. */
-    private final class LockSubscriber implements CoreSubscriber<RedisLock> {
+    private final class LockSubscriber implements CoreSubscriber<L> {
 
         private final Context context = scope.acquiring(actual.currentContext());
+        private final Function<L, Guard> guard;
+
+        LockSubscriber(Function<L, Guard> guard) {
+            this.guard = guard;
+        }
 
         @Override
         public void onSubscribe(Subscription subscription) {
@@ -276,8 +286,8 @@ final class WorkSubscriber<T> implements CoreSubscriber<T>, Subscription {
         }
 
         @Override
-        public void onNext(RedisLock acquired) {
-            run(acquired);
+        public void onNext(L acquired) {
+            run(acquired, guard.apply(acquired));
         }
 
         @Override

@@ -4,8 +4,9 @@ import static io.redislock.reactor.support.Interleavings.check;
 import static io.redislock.reactor.support.Interleavings.explore;
 import static io.redislock.reactor.support.Interleavings.inParallel;
 
-import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.time.Time;
+import io.redislock.reactor.internal.work.Guard;
+import io.redislock.reactor.internal.work.HandleGuard;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.reactor.support.Interleavings;
 import java.time.Duration;
@@ -22,7 +23,7 @@ import reactor.util.context.Context;
 @Tag("thorough")
 class ReentrantHoldersLincheckTest {
 
-    private static final RedisLock LOCK = Interleavings.unusedLock();
+    private static final Guard LOCK = new HandleGuard(Interleavings.unusedLock());
     private static final Time STOPPED = new Time() {
         @Override
         public Scheduler timers() {

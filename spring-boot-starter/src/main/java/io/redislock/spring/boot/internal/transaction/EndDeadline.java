@@ -9,8 +9,8 @@ import java.util.concurrent.atomic.AtomicReference;
 import io.redislock.LocalHold;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.time.Log;
+import io.redislock.reactor.internal.work.Guard;
 import io.redislock.reactor.internal.work.WorkScope;
 import org.springframework.transaction.reactive.TransactionSynchronization;
 import org.springframework.util.ClassUtils;
@@ -35,7 +35,7 @@ final class EndDeadline implements TransactionSynchronization {
     private final Runnable abandon;
 
     EndDeadline(Method method, WorkScope scope, Runnable abandon) {
-        RedisLock lock = scope.lock();
+        Guard lock = scope.lock();
         this.method = method;
         this.key = lock == null ? "" : lock.key();
         this.expiry = scope.expiry();

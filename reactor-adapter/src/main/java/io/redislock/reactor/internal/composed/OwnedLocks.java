@@ -1,0 +1,77 @@
+package io.redislock.reactor.internal.composed;
+
+import io.redislock.LockLoss;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.work.Guard;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
+import reactor.core.publisher.Mono;
+
+/**
+ * The locks of an {@link Ownership} when its work begins. The loss of any of them ends the work. A release does not, so
+ * the work may give some of them up early.
+ */
+final class OwnedLocks implements Guard {
+
+    private final RedisLock emitted;
+    private final List<RedisLock> others;
+    private final RedisLock all;
+    private final boolean finishOnCancel;
+    private final Ownership ownership;
+
+    /** @param others includes the grant behind the emitted lock, if that is a decorator's handle */
+    OwnedLocks(RedisLock emitted, List<RedisLock> others, boolean finishOnCancel, Ownership ownership) {
+        this.emitted = emitted;
+        this.others = others;
+        this.all = others.isEmpty() ? emitted
+                : new CompositeLock(List.of(), Stream.concat(Stream.of(emitted), others.stream()).toList());
+        this.finishOnCancel = finishOnCancel;
+        this.ownership = ownership;
+    }
+
+    @Override
+    public RedisLock handle() {
+        return emitted;
+    }
+
+    @Override
+    public boolean asksToFinishOnCancel() {
+        return finishOnCancel;
+    }
+
+    @Override
+    public Mono<Boolean> release() {
+        return Mono.defer(() -> ownership.end(emitted));
+    }
+
+    @Override
+    public boolean isAcquired() {
+        for (RedisLock other : others) {
+            if (!other.isAcquired() && other.loss().isPresent()) {
+                return false;
+            }
+        }
+        return emitted.isAcquired();
+    }
+
+    @Override
+    public Mono<LockLoss> lost() {
+        return all.lost();
+    }
+
+    @Override
+    public Optional<LockLoss> loss() {
+        return all.loss();
+    }
+
+    @Override
+    public boolean isRevoked() {
+        return all.isRevoked();
+    }
+
+    @Override
+    public String key() {
+        return all.key();
+    }
+}
