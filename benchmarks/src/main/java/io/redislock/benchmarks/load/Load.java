@@ -23,7 +23,7 @@ public final class Load {
      *     should
      * @return steps per second
      */
-    static double perSecond(int workers, double seconds, IntFunction<Supplier<Mono<Boolean>>> stepOfWorker) {
+    public static double perSecond(int workers, double seconds, IntFunction<Supplier<Mono<Boolean>>> stepOfWorker) {
         AtomicBoolean running = new AtomicBoolean(true);
         LongAdder done = new LongAdder();
         LongAdder begun = new LongAdder();

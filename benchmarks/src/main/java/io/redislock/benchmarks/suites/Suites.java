@@ -12,8 +12,8 @@ public final class Suites {
     private static final List<Suite> SUITES = List.of(
             new UncontendedSuite(), new HandoffSuite(), new WithLockSuite(), new ProcessesSuite(), new WakeupSuite(),
             new IdleSuite(), new MemorySuite(), new ScaleSuite(), new KindsSuite(), new ReplicasSuite(),
-            new OverheadSuite(), new AnnotationSuite(), new StartupSuite(), new StampedeSuite(), new FailoverSuite(),
-            new OverloadSuite(), new FleetSuite());
+            new OverheadSuite(), new UsingWhenSuite(), new AnnotationSuite(), new StartupSuite(), new StampedeSuite(),
+            new FailoverSuite(), new OverloadSuite(), new FleetSuite());
 
     private Suites() {}
 

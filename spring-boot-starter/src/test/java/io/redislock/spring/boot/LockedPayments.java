@@ -2,6 +2,8 @@ package io.redislock.spring.boot;
 
 import io.redislock.reactor.RedisLock;
 import org.springframework.stereotype.Service;
+import org.springframework.web.bind.annotation.PathVariable;
+import org.springframework.web.bind.annotation.PostMapping;
 import reactor.core.publisher.Mono;
 
 /** The code on the page about Spring. */
@@ -15,8 +17,9 @@ class LockedPayments {
     }
 
     // snippet: locked
+    @PostMapping("/orders/{orderId}/charge")
     @Locked(value = "'order:' + #orderId", finishOnCancel = true)
-    Mono<String> charge(String orderId) {
+    Mono<String> charge(@PathVariable String orderId) {
         return bank.charge(orderId);
     }
     // end

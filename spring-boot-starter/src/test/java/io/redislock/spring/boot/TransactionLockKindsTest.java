@@ -28,7 +28,7 @@ class TransactionLockKindsTest extends TransactionFixture {
                 case "keys" -> accounts.twoKeys(work);
                 case "readLock" -> accounts.reading(work);
                 case "usingWhen" -> RedisLock.usingWhen(context.getBean(ReactiveRedisLocks.class).acquireOrFail(KEY),
-                        lock -> accounts.reentrant(KEY, work));
+                        lock -> accounts.required(work));
                 default -> accounts.locked(accounts.reentrant(KEY, work));
             });
 

@@ -88,7 +88,7 @@ final class Chapters {
                 Mono.<Void>fromRunnable(() -> story.tell("by itself, usingWhen stops nothing:"))
                         .thenMany(new Reindexing(a, documents, losing).unwatched())
                         .doOnNext(document -> story.tell(document + " document: indexed"))
-                        .then(Mono.<Void>fromRunnable(() -> story.tell("with whileHeld around the work:")))
+                        .then(Mono.<Void>fromRunnable(() -> story.tell("with RedisLock.usingWhenMany:")))
                         .thenMany(new Reindexing(a, documents, losingForEver).watched())
                         .doOnNext(document -> story.tell(document + " document: indexed"))
                         .then()

@@ -11,17 +11,11 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
- * A search index is built anew, under a lock that is held by hand: {@code usingWhen} instead of {@code withLockMany}.
+ * A search index is rebuilt under a lock from {@code acquire}, in two ways. Reactor's {@code usingWhen} only releases
+ * the lock. {@link RedisLock#usingWhenMany} also stops the work when the lock is lost.
  *
- * <p>{@code usingWhen} releases on completion, error and cancellation, and that is all it does. Three things are left
- * to whoever writes it:
- * <ul>
- *   <li>A busy lock is an <em>empty</em> {@code Flux}, which looks like an index of no documents.
- *   <li>Nobody stops the work when the lock is lost. {@link #whileHeld} does.
- *   <li>Nobody looks at what the release found. When it finds the lock lost only then, the work still completes.
- * </ul>
- * {@code withLockMany} does all three. By hand is for those who need the handle for more: to extend it themselves, to
- * finish a step before they stop, or to hold two locks.
+ * <p>In both, a busy lock is an <em>empty</em> {@code Flux}, which looks like an index of no documents. Use
+ * {@code acquireOrFail} to get an error instead.
  */
 final class Reindexing {
 
@@ -53,16 +47,6 @@ final class Reindexing {
 
     /** Emits what was indexed. Stops when the lock is lost, and fails with {@link LockLostException}. */
     Flux<String> watched() {
-        return Flux.usingWhen(
-                locks.acquire("reindex", RENEWED),
-                lock -> whileHeld(lock, documents.concatMap(index)),
-                RedisLock::release);
-    }
-
-    static <T> Flux<T> whileHeld(RedisLock lock, Flux<T> work) {
-        Mono<T> loss = lock.lost().flatMap(reason -> Mono.error(new LockLostException(lock.key(), reason)));
-        return work
-                .takeUntilOther(lock.lost()) // not "loss": an error there fails, but does not cancel the work
-                .concatWith(Mono.defer(() -> lock.isAcquired() ? Mono.empty() : loss));
+        return RedisLock.usingWhenMany(locks.acquire("reindex", RENEWED), lock -> documents.concatMap(index));
     }
 }

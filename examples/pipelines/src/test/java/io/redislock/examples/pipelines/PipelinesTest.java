@@ -35,7 +35,7 @@ class PipelinesTest {
                 "(somebody deletes the key)",
                 "second document: indexed",
                 "third document: indexed",
-                "with whileHeld around the work:",
+                "with RedisLock.usingWhenMany:",
                 "first document: indexed",
                 "(somebody deletes the key)",
                 "second document: cancelled",

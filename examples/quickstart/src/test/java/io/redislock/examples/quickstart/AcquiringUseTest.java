@@ -1,0 +1,98 @@
+package io.redislock.examples.quickstart;
+
+import static io.redislock.RedisLockException.busy;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.lettuce.core.RedisClient;
+import io.redislock.LocalHold;
+import io.redislock.LockOptions;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.RedisServer;
+import java.time.Duration;
+import java.util.UUID;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.util.retry.Retry;
+
+/** Runs the documentation's examples of acquiring without {@code withLock}. */
+class AcquiringUseTest {
+
+    private final RedisClient client = RedisClient.create(RedisServer.shared().uri());
+    private final ReactiveRedisLocks locks =
+            ReactiveRedisLocks.builder(client).keyPrefix(UUID.randomUUID() + ":").build();
+
+    record Receipt(int order) {
+    }
+
+    @AfterEach
+    void close() {
+        locks.close().block(Await.PATIENCE);
+        client.close();
+    }
+
+    @Test
+    void theBackoffOutlastsAShortHolder() {
+        int order = 7;
+        // snippet: own-backoff
+        Mono<Receipt> receipt = RedisLock.usingWhen(
+                locks.acquireOrFail("order:7", locks.defaults().noWait().finishOnCancel())
+                        .retryWhen(Retry.backoff(5, Duration.ofMillis(100)).jitter(0.5).filter(busy())
+                                .onRetryExhaustedThrow((retry, last) -> last.failure())),
+                lock -> charge(order));
+        // end
+
+        assertThat(locks.take("order:7", "another", Duration.ofMillis(300)).then(receipt).block(Await.PATIENCE))
+                .isEqualTo(new Receipt(7));
+        assertThat(locks.query("order:7").block(Await.PATIENCE)).isNull();
+    }
+
+    @Test
+    void theFirstFreeKeyIsTheOnlyOneHeld() {
+        // snippet: first-free
+        LockOptions once = locks.defaults().noWait().finishOnCancel();
+
+        Mono<String> printed = RedisLock.usingWhen(
+                        Flux.just("printer:1", "printer:2", "printer:3")
+                                .concatMap(key -> locks.acquire(key, once))
+                                .next(),
+                        lock -> printOn(lock.key()).thenReturn("printed on " + lock.key()))
+                .defaultIfEmpty("all printers are busy");
+        // end
+
+        assertThat(occupy("printer:1").then(printed).block(Await.PATIENCE)).isEqualTo("printed on printer:2");
+        assertThat(occupy("printer:2").then(occupy("printer:3")).then(printed).block(Await.PATIENCE))
+                .isEqualTo("all printers are busy");
+    }
+
+    @Test
+    void aTakenKeyIsBusyUntilItIsReleased() {
+        String owner = UUID.randomUUID().toString();
+        // snippet: take-release
+        Mono<Boolean> taken = locks.take("stock", owner, Duration.ofSeconds(30)); // false if busy
+        Mono<Boolean> released = locks.release("stock", owner); // false if it is no longer yours
+        // end
+
+        assertThat(taken.block(Await.PATIENCE)).isTrue();
+        assertThatThrownBy(() -> locks.acquireOrFail("stock", locks.defaults().noWait()).block()).matches(busy());
+        assertThat(released.repeat(1).collectList().block(Await.PATIENCE)).containsExactly(true, false);
+    }
+
+    private Mono<Boolean> occupy(String key) {
+        return locks.take(key, "another", Duration.ofMinutes(1));
+    }
+
+    /** The query is a round trip, after which any further acquisition would have been granted. */
+    private Mono<Void> printOn(String printer) {
+        return locks.query(printer).then(Mono.fromRunnable(() ->
+                assertThat(locks.holds()).extracting(LocalHold::key).containsExactly(printer)));
+    }
+
+    private static Mono<Receipt> charge(int order) {
+        return Mono.just(new Receipt(order));
+    }
+}
