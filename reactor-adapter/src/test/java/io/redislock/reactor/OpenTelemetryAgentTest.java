@@ -21,9 +21,9 @@ import org.junit.jupiter.api.io.TempDir;
 class OpenTelemetryAgentTest {
 
     private static final Pattern CODE = Pattern.compile("seen (\\w+) (\\w+) (\\d+) (\\w{32})");
-    /** A span whose key or expiry names its caller. */
+    /** A span whose key or expiry names its caller. The statement may be any of its attributes. */
     private static final Pattern COMMAND =
-            Pattern.compile("'(\\w+)' : (\\w{32}) .*?( own-| contended \\w+ NX GET PX 90)(\\d+)([^,]*)");
+            Pattern.compile("'(\\w+)' : (\\w{32}) .*?( own-| contended \\w+ NX GET PX 90)(\\d+)([^,}]*)");
     private static final String CALLERS_PREFIX = "0".repeat(16);
 
     private static List<Seen> code;

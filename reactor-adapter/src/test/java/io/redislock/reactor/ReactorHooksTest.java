@@ -60,6 +60,8 @@ class ReactorHooksTest {
                 locks.whileLeader(key, Mono::just), locks.singleFlight(key, Mono.empty(), Mono::just),
                 locks.take(key, "owner", minute), locks.extend(key, "owner", minute), locks.release(key, "owner"),
                 locks.query(key), locks.inspect(key), locks.revoke(key), locks.close(),
+                RedisLock.usingWhen(locks.acquire(key), Mono::just),
+                RedisLock.usingWhenMany(locks.acquire(key), Mono::just),
                 lock.extend(minute), lock.lost(), lock.release()))
                 .allMatch(assembled::contains);
         lock.release().block(Await.PATIENCE);

@@ -76,6 +76,8 @@ final class TracedCallers implements LockListener {
         all("withLockMany", caller -> locks.withLockMany("hot", caller.options(), caller::work));
         all("withLockCallable", caller -> locks.withLockCallable("hot", caller.options(), lock -> caller.see("work")));
         all("withLocks", caller -> locks.withLocks(List.of("hot", caller.key()), caller.options(), caller::work));
+        all("usingWhen", caller -> RedisLock.usingWhen(locks.acquire("hot", caller.options()), caller::work));
+        all("usingWhenMany", caller -> RedisLock.usingWhenMany(locks.acquire("hot", caller.options()), caller::work));
         all("whileLeader", caller -> locks.whileLeader("leader", caller.options(), caller::work).next());
         all("singleFlight", caller -> locks.singleFlight("hot", caller.options(), Mono.empty(), caller::work));
     }
