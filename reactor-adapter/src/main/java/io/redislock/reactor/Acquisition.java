@@ -51,7 +51,7 @@ record Acquisition(Leases leases, Engine engine, Closing closing, LockTable tabl
             }
             RedisLock joined = new NestedCall(leases, waiter.key(), options).join(enclosing, context);
             Mono<RedisLock> lock = joined == null ? ownLease(several != null) : unlessRefused(joined, nested, context);
-            return nested ? lock : jobOfLeader(lock, enclosing, several, Ownership.of(context));
+            return nested ? lock : jobOfLeader(lock, enclosing, several, context);
         });
     }
 
@@ -80,16 +80,14 @@ record Acquisition(Leases leases, Engine engine, Closing closing, LockTable tabl
     }
 
     private Mono<RedisLock> jobOfLeader(Mono<RedisLock> lock, WorkScope term, CallContext.@Nullable Part several,
-            @Nullable Ownership owner) {
+            ContextView context) {
         return lock.map(job -> ((LockHandle) job).asJobOfLeader()).onErrorResume(
                 error -> error instanceof LockUnavailableException && closing.refusesLock(false), error -> {
                     Mono<RedisLock> refusal = closing.refusal(term, error);
                     if (several != null) {
                         several.giveUpAll(refusal); // or the drain would wait for its earlier keys
-                    } else if (owner != null) {
-                        owner.giveUpAll(refusal);
                     }
-                    return refusal;
+                    return Ownership.refused(context, refusal);
                 });
     }
 

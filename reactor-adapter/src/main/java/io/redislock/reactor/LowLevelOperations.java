@@ -6,6 +6,7 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.TakeReply;
+import io.redislock.reactor.internal.composed.Ownership;
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.holding.Leases;
 import io.redislock.reactor.internal.holding.OwnedKey;
@@ -23,11 +24,13 @@ import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
@@ -76,7 +79,7 @@ record LowLevelOperations(LockStore store, Time clock, Closing closing, Signals 
             CallContext caller = CallContext.of(context);
             boolean nested = caller.isNested();
             return closing.refusesLock(nested)
-                    ? closing.refusal(nested ? null : caller.enclosing(), Unavailable.closed(key))
+                    ? refusal(key, nested ? null : caller.enclosing(), context)
                     : call.run(table.admission(), key, Origin.ofAcquisition(nested || caller.priority()),
                             this::replicated);
         }
@@ -110,6 +113,11 @@ record LowLevelOperations(LockStore store, Time clock, Closing closing, Signals 
                 releaseTaken(key, value, expiry, context);
             }
         }
+    }
+
+    private <T> Mono<T> refusal(LockKey key, @Nullable WorkScope term, ContextView context) {
+        Throwable closed = Unavailable.closed(key);
+        return term == null ? Mono.error(closed) : Ownership.refused(context, closing.refusal(term, closed));
     }
 
     /** Releases in the background a key that was certainly taken. */

@@ -7,6 +7,7 @@ import io.redislock.reactor.internal.work.WorkScope;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
@@ -44,7 +45,7 @@ public final class OwnedAcquisition extends Mono<OwnedLocks> {
     private static final class Owner extends Operators.DeferredSubscription implements CoreSubscriber<RedisLock> {
 
         private final CoreSubscriber<? super OwnedLocks> actual;
-        private final Ownership ownership = new Ownership(this::giveUp);
+        private final Ownership ownership = new Ownership(this::refused);
         private final AtomicBoolean decided = new AtomicBoolean();
         private final Context context;
 
@@ -63,28 +64,31 @@ public final class OwnedAcquisition extends Mono<OwnedLocks> {
             if (!decide()) {
                 // It may be a handle that no engine has reported: a decorator's, or one that was acquired earlier.
                 Mono.defer(emitted::release).subscribe(null, null, null, actual.currentContext());
-            } else if (!emitted.isAcquired() && emitted.loss().isEmpty()) {
-                releaseAll(Mono.error(new IllegalStateException("The first argument of RedisLock.usingWhen has emitted "
-                        + "a lock that is not held. It must acquire on each subscription: do not cache it, and do not "
-                        + "release the lock that it emits")));
-            } else {
-                WorkScope work = Objects.requireNonNull(CallContext.of(context).acquiringFor(), "around work");
-                actual.onNext(ownership.guard(emitted, work));
-                actual.onComplete();
+                return;
             }
+            WorkScope work = Objects.requireNonNull(CallContext.of(context).acquiringFor(), "around work");
+            OwnedLocks locks = ownership.guard(emitted, work);
+            try {
+                locks.requireHeld();
+            } catch (Throwable unusable) { // also whatever a decorator's handle throws
+                releaseAll(emitted, Mono.error(unusable));
+                return;
+            }
+            actual.onNext(locks);
+            actual.onComplete();
         }
 
         @Override
         public void onError(Throwable failure) {
             if (decide()) {
-                releaseAll(Mono.error(failure));
+                releaseAll(null, Mono.error(failure));
             }
         }
 
         @Override
         public void onComplete() {
             if (decide()) {
-                releaseAll(Mono.empty());
+                releaseAll(null, Mono.empty());
             }
         }
 
@@ -93,12 +97,17 @@ public final class OwnedAcquisition extends Mono<OwnedLocks> {
             giveUp(Mono.never());
         }
 
+        private void refused(Mono<?> refusal) {
+            giveUp(refusal);
+            Ownership.refused(actual.currentContext(), refusal);
+        }
+
         private void giveUp(Mono<?> outcome) {
             if (decide()) {
                 try {
                     super.cancel();
                 } finally {
-                    releaseAll(outcome);
+                    releaseAll(null, outcome);
                 }
             }
         }
@@ -108,8 +117,8 @@ public final class OwnedAcquisition extends Mono<OwnedLocks> {
         }
 
         /** The outcome follows the release, so that a retry of the whole call finds the keys free. */
-        private void releaseAll(Mono<?> outcome) {
-            ownership.end(null).then(outcome)
+        private void releaseAll(@Nullable RedisLock emitted, Mono<?> outcome) {
+            ownership.end(emitted).onErrorComplete().then(outcome)
                     .subscribe(null, actual::onError, actual::onComplete, actual.currentContext());
         }
 

@@ -4,6 +4,7 @@ import io.redislock.LockLoss;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.work.Guard;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
 import reactor.core.publisher.Mono;
@@ -28,6 +29,15 @@ final class OwnedLocks implements Guard {
                 : new CompositeLock(List.of(), Stream.concat(Stream.of(emitted), others.stream()).toList());
         this.finishOnCancel = finishOnCancel;
         this.ownership = ownership;
+    }
+
+    /** Throws the error of the call if the work cannot begin. */
+    void requireHeld() {
+        if (!isAcquired()) {
+            throw Objects.<RuntimeException>requireNonNullElseGet(lossError(), () -> new IllegalStateException(
+                    "The first argument of RedisLock.usingWhen has emitted a lock that is not held. It must acquire on "
+                            + "each subscription: do not cache it, and do not release the lock that it emits"));
+        }
     }
 
     @Override

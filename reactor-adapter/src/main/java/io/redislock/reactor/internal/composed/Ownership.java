@@ -14,6 +14,7 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Signal;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
@@ -53,7 +54,7 @@ public final class Ownership {
     private boolean ended;
     private boolean warned;
 
-    /** @param giveUp does what {@link #giveUpAll} says */
+    /** @param giveUp does what {@link #refused} says */
     Ownership(Consumer<Mono<?>> giveUp) {
         this.giveUp = giveUp;
     }
@@ -94,9 +95,16 @@ public final class Ownership {
         attachment.dispose();
     }
 
-    /** Unless the work has begun: stops acquiring, releases all locks, and then ends the call as this does. */
-    public void giveUpAll(Mono<?> with) {
-        giveUp.accept(with);
+    /**
+     * A drain has refused a leader's job, whose error comes only after that drain. So each acquisition around the job
+     * stops, releases the locks that the drain would wait for, and then ends as the refusal does, which is returned.
+     */
+    public static <T> Mono<T> refused(ContextView job, Mono<T> refusal) {
+        Ownership around = around(job);
+        if (around != null) {
+            around.giveUp.accept(refusal);
+        }
+        return refusal;
     }
 
     /**
@@ -145,14 +153,19 @@ public final class Ownership {
     /**
      * Ends the ownership, and returns the release of all its locks, which must be subscribed to and not cancelled.
      *
-     * @param emitted is released first, because a decorator's handle may have something to do while its lock is held
+     * @param emitted is released first, because a decorator's handle may have something to do while its lock is held.
+     *     The others wait only if that defers the release: a lease that ran out meanwhile would count as lost.
      */
     Mono<Boolean> end(@Nullable RedisLock emitted) {
         List<RedisLock> others = new ArrayList<>();
+        List<Grant> held = new ArrayList<>(1);
         List<Disposable> attached;
         synchronized (this) {
             ended = true;
             for (Owned each : owned) {
+                if (!each.grant.isReleasedByHolder()) {
+                    held.add(each.grant);
+                }
                 if (each.handle() != emitted) {
                     others.add(each.handle());
                 }
@@ -165,10 +178,14 @@ public final class Ownership {
         if (others.isEmpty() && attached.isEmpty()) {
             return first;
         }
-        // These are released on whichever thread the first release ends, so they cannot be handed off.
+        // These may be released on whichever thread the first release ends, so they cannot be handed off.
         Mono<Boolean> rest = CompositeLock.onAll(others, RedisLock::release)
-                .contextWrite(context -> context.delete(WorkEnd.class))
-                .doOnTerminate(() -> attached.forEach(Disposable::dispose));
-        return first.materialize().flatMap(rest::thenReturn).dematerialize();
+                .contextWrite(context -> context.delete(WorkEnd.class));
+        Mono<Signal<Boolean>> outcome = first.materialize().cache();
+        Mono<Boolean> following =
+                Mono.defer(() -> held.stream().anyMatch(Grant::isReleasedByHolder) ? rest : outcome.then(rest));
+        return Mono.zip(outcome, following, (ofFirst, ofRest) -> ofFirst)
+                .doOnTerminate(() -> attached.forEach(Disposable::dispose))
+                .dematerialize();
     }
 }

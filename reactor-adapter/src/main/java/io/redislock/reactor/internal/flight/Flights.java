@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.flight;
 
 import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.LockKey;
+import io.redislock.reactor.internal.composed.Ownership;
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.holding.Signals;
 import io.redislock.reactor.internal.overload.Admission;
@@ -47,7 +48,8 @@ public final class Flights {
             boolean nested = CallContext.of(context).isNested();
             return loader.orElse(Mono.defer(() -> holds(enclosing, key) ? loader.ownKey()
                     : missed(loader, locking, key, nested).onErrorResume(failure -> isRefusal(failure, nested),
-                            refusal -> closing.refusal(nested ? null : enclosing, refusal))));
+                            refusal -> nested || enclosing == null ? Mono.error(refusal)
+                                    : Ownership.refused(context, closing.refusal(enclosing, refusal)))));
         }));
     }
 

@@ -57,14 +57,13 @@ public final class Closing {
     }
 
     /**
-     * Fails a call that is refused. A leader's new job fails only after the term: the error would cancel the jobs that
+     * Fails a leader's new job that is refused, but only after the term: the error would cancel the jobs that
      * are still running, and an empty result would pass for success.
      *
-     * @param term {@code null} unless the call is a leader's job. It may be on other locks, which stay open.
+     * @param term may be on other locks, which stay open.
      */
-    public <T> Mono<T> refusal(@Nullable WorkScope term, Throwable error) {
-        return term == null ? Mono.error(error)
-                : new MonoSignalOn<>(term.lockEnded().or(whenOver.asMono()), time.threads()).then(Mono.error(error));
+    public <T> Mono<T> refusal(WorkScope term, Throwable error) {
+        return new MonoSignalOn<>(term.lockEnded().or(whenOver.asMono()), time.threads()).then(Mono.error(error));
     }
 
     /** Whether nothing new may begin. */
