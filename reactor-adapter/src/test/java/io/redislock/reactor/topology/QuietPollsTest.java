@@ -5,8 +5,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.resource.ClientResources;
+import io.lettuce.core.resource.NettyCustomizer;
 import io.lettuce.core.tracing.MicrometerTracing;
 import io.micrometer.observation.ObservationRegistry;
+import io.netty.channel.Channel;
+import io.netty.channel.ChannelHandlerContext;
+import io.netty.channel.ChannelOutboundHandlerAdapter;
+import io.netty.channel.ChannelPromise;
 import io.redislock.LockLoss;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -14,6 +19,9 @@ import io.redislock.reactor.support.LoggedLines;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.FaultProxy;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -58,6 +66,42 @@ class QuietPollsTest {
                 .withClientName("shop").build());
 
         Await.until("a named connection lasts", () -> admin.clientList().matches("(?s).*name=shop age=[1-9].*"));
+    }
+
+    @Test
+    void closingWaitsForTheConnectionsSoThatTheClientDoesNotCloseThemAgain() {
+        FaultProxy sentinel = counted(sentinel(primary, 1));
+        CompletableFuture<Void> socketMayClose = new CompletableFuture<>();
+        AtomicBoolean closing = new AtomicBoolean();
+        NettyCustomizer slowClose = new NettyCustomizer() {
+
+            @Override
+            public void afterChannelInitialized(Channel channel) {
+                channel.pipeline().addFirst(new ChannelOutboundHandlerAdapter() {
+
+                    @Override
+                    public void close(ChannelHandlerContext context, ChannelPromise promise) {
+                        if (closing.get() && String.valueOf(channel.remoteAddress()).endsWith(":" + sentinel.port())) {
+                            socketMayClose.thenRun(() -> context.close(promise));
+                        } else {
+                            context.close(promise);
+                        }
+                    }
+                });
+            }
+        };
+        ClientResources resources = deployment.resources(ClientResources.builder().nettyCustomizer(slowClose));
+        ReactiveRedisLocks locks = deployment.locks(
+                ReactiveRedisLocks.builder(deployment.own(RedisClient.create(resources, uri(sentinel)))));
+        deployment.own(() -> socketMayClose.complete(null));
+        awaitPolls(1);
+        closing.set(true);
+
+        long before = System.nanoTime();
+        locks.close().block(Await.PATIENCE);
+
+        assertThat(Duration.ofNanos(System.nanoTime() - before)).as("the limit for one that never closes")
+                .isGreaterThanOrEqualTo(Duration.ofMillis(500));
     }
 
     @Test

@@ -26,8 +26,6 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
-import reactor.core.Disposable;
-import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 
 /**
@@ -69,8 +67,8 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     private volatile boolean closed;
     /** Emits when other processes have had time to leave the old primary too; usually {@code null}. */
     private volatile @Nullable Mono<Long> heldOff;
-    /** Ended at the close. */
-    final Disposable.Swap watch = Disposables.swap();
+    /** Stops the polls of the Sentinels, at the close. */
+    volatile Mono<Void> endOfWatch = Mono.empty();
 
     /**
      * Connects when the first command is sent, unless {@link #replace} is called before.
@@ -419,10 +417,9 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
                 owesReplies = monitor.endSearch() || outbox().inFlight() > 0;
                 last = connection();
             }
-            watch.dispose();
             session.end();
             Tracking told = tracking;
-            return Mono.when(told == null ? Mono.empty() : told.fallback().close(),
+            return Mono.when(endOfWatch, told == null ? Mono.empty() : told.fallback().close(),
                     last == null ? Mono.empty() : owesReplies ? AbruptClose.close(last) : Endpoint.close(last));
         }).doOnTerminate(() -> {
             sendParked(); // they fail

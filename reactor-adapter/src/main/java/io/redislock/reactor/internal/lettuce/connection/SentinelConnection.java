@@ -35,11 +35,13 @@ final class SentinelConnection implements RedisConnectionStateListener {
     private final StatefulRedisConnection<String, String> connection;
     private final String primary;
     private final Duration limit;
+    private final Mono<Void> closing;
 
     private SentinelConnection(StatefulRedisConnection<String, String> connection, String primary, Duration limit) {
         this.connection = connection;
         this.primary = primary;
         this.limit = limit;
+        this.closing = Mono.defer(() -> Endpoint.close(connection)).onErrorComplete().cache();
         connection.addListener(this);
     }
 
@@ -55,9 +57,10 @@ final class SentinelConnection implements RedisConnectionStateListener {
             RedisURI address = addressOf(uri, sentinel, limit);
             return Dialing.connect(client, address, () -> client.connectAsync(StringCodec.UTF8, address));
         });
-        return Flux.usingWhen(connecting,
-                opened -> use.apply(new SentinelConnection(opened, uri.getSentinelMasterId(), limit)),
-                opened -> Mono.fromRunnable(() -> Endpoint.close(opened))); // not awaited, since it may never end
+        return Flux.usingWhen(
+                connecting.map(opened -> new SentinelConnection(opened, uri.getSentinelMasterId(), limit)),
+                use,
+                used -> Mono.fromRunnable(used::close)); // not awaited, since it may never end
     }
 
     /** As in Lettuce, a Sentinel has its own credentials and TLS settings, but is told the names in the main URI. */
@@ -87,9 +90,15 @@ final class SentinelConnection implements RedisConnectionStateListener {
         return connection.isOpen();
     }
 
+    /** Begins to close, unless that has begun, and returns what completes when it is done. */
+    Mono<Void> close() {
+        closing.subscribe();
+        return closing;
+    }
+
     @Override
     public void onRedisDisconnected(RedisChannelHandler<?, ?> handler) {
-        Endpoint.close(connection);
+        close();
     }
 
     private <T> Mono<T> ask(String question, CommandOutput<String, String, T> output) {

@@ -10,6 +10,8 @@ import io.redislock.reactor.internal.time.Time;
 import java.net.SocketAddress;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
@@ -37,6 +39,8 @@ final class SentinelWatch {
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
     private static final Duration AFTER_A_REFUSAL = Duration.ofSeconds(30);
     private static final Duration BETWEEN_WARNINGS = Duration.ofMinutes(1);
+    /** A connection on a blocked event loop never closes. */
+    private static final Duration CLOSE_TIMEOUT = Duration.ofMillis(500);
 
     private static final Log LOG = Log.of(SentinelWatch.class);
 
@@ -45,6 +49,8 @@ final class SentinelWatch {
     private final RemoteAddresses addresses;
     private final FailoverDetector detector;
     private final BooleanSupplier shutDown;
+    /** The latest to each Sentinel. */
+    private final Map<Integer, SentinelConnection> connections = new ConcurrentHashMap<>();
 
     private SentinelWatch(Endpoint endpoint, PrimaryConnection server, RemoteAddresses addresses) {
         this.endpoint = endpoint;
@@ -58,15 +64,23 @@ final class SentinelWatch {
     static Mono<PrimaryConnection> over(Endpoint endpoint, Mono<PrimaryConnection> connecting) {
         RemoteAddresses addresses = new RemoteAddresses();
         return connecting.doFirst(() -> endpoint.client.addListener(addresses))
-                .doOnNext(server -> server.watch.update(new SentinelWatch(endpoint, server, addresses).start()))
+                .doOnNext(server -> new SentinelWatch(endpoint, server, addresses).start())
                 .doOnError(failure -> endpoint.client.removeListener(addresses));
     }
 
-    private Disposable start() {
-        return Flux.range(0, endpoint.uri.getSentinels().size())
+    private void start() {
+        Disposable polling = Flux.range(0, endpoint.uri.getSentinels().size())
                 .flatMap(index -> new Poller(index).run(), Integer.MAX_VALUE)
                 .doFinally(end -> endpoint.client.removeListener(addresses))
                 .subscribe();
+        server.endOfWatch = Mono.defer(() -> stop(polling));
+    }
+
+    /** Waits for the connections, because Lettuce warns if the client is shut down while one is still closing. */
+    private Mono<Void> stop(Disposable polling) {
+        polling.dispose();
+        return Flux.fromIterable(connections.values()).flatMap(SentinelConnection::close).then()
+                .take(CLOSE_TIMEOUT, Time.SYSTEM.timers());
     }
 
     private @Nullable SocketAddress addressInUse() {
@@ -114,6 +128,7 @@ final class SentinelWatch {
         }
 
         private Flux<Long> pollWhileOpen(SentinelConnection sentinel) {
+            connections.put(index, sentinel);
             return poll(index, sentinel).doOnSuccess(any -> answered())
                     .then(Time.SYSTEM.delay(POLL))
                     .repeat(sentinel::isOpen);
