@@ -7,6 +7,7 @@ import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.cluster.ClusterClientOptions;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.lettuce.core.cluster.models.partitions.RedisClusterNode;
+import io.redislock.reactor.internal.lettuce.command.ReactiveApi;
 import io.redislock.reactor.internal.lettuce.command.Redirection;
 import io.redislock.reactor.internal.lettuce.connection.Endpoint;
 import io.redislock.reactor.internal.lettuce.connection.HiddenField;
@@ -99,7 +100,7 @@ final class ClusterNodes {
 
     /** Empty if the node fails. */
     Mono<NodeView> viewOf(String source, StatefulRedisConnection<String, String> open) {
-        return parsed(source, Mono.defer(() -> Endpoint.commands(open).clusterNodes()));
+        return parsed(source, Mono.defer(() -> ReactiveApi.of(open).clusterNodes()));
     }
 
     /** One at a time for each address: further handshakes would only slow down the first. */

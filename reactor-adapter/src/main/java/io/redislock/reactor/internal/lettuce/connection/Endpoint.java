@@ -11,6 +11,7 @@ import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.api.reactive.RedisReactiveCommands;
 import io.lettuce.core.codec.StringCodec;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.lettuce.command.ReactiveApi;
 import io.redislock.reactor.internal.lettuce.command.Redirection;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.time.Time;
@@ -54,12 +55,6 @@ public final class Endpoint {
         return new Endpoint(client, uri, timeout, sentinels, true);
     }
 
-    /** Lettuce's reactive API, for commands whose writes need not be counted. */
-    @SuppressWarnings("deprecation") // the successor of reactive() needs Lettuce 7.8
-    public static RedisReactiveCommands<String, String> commands(StatefulRedisConnection<String, String> connection) {
-        return connection.reactive();
-    }
-
     /** Connects within the timeout of the URI, whatever the role of the server. */
     Mono<StatefulRedisConnection<String, String>> connect() {
         return closedOnCancel(() -> open(uri.getTimeout()));
@@ -85,13 +80,13 @@ public final class Endpoint {
     /** Runs a command on a temporary connection. */
     public <T> Mono<T> query(Function<RedisReactiveCommands<String, String>, Mono<T>> command) {
         return timeout.limit(limit -> Mono.usingWhen(closedOnCancel(() -> open(limit)),
-                connection -> within(limit, command.apply(commands(connection))),
+                connection -> within(limit, command.apply(ReactiveApi.of(connection))),
                 connection -> Mono.fromRunnable(() -> close(connection))));
     }
 
     private Mono<StatefulRedisConnection<String, String>> probed(Mono<StatefulRedisConnection<String, String>> opening,
             String unusedKey, Duration limit) {
-        return opening.timed().flatMap(opened -> within(limit, WriteProbe.run(commands(opened.get()), unusedKey))
+        return opening.timed().flatMap(opened -> within(limit, WriteProbe.run(ReactiveApi.of(opened.get()), unusedKey))
                 .onErrorMap(RedisCommandExecutionException.class,
                         refusal -> new RedisConnectionException(nameOf(uri) + " refuses writes", refusal))
                 .doOnError(failure -> close(opened.get()))

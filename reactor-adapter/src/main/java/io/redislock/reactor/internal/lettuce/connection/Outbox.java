@@ -8,6 +8,7 @@ import io.lettuce.core.tracing.Tracing;
 import io.netty.channel.Channel;
 import io.netty.util.concurrent.EventExecutor;
 import io.netty.util.internal.ThreadExecutorMap;
+import io.redislock.reactor.internal.lettuce.command.ReactiveApi;
 import io.redislock.reactor.internal.lettuce.command.RequestQueue;
 import io.redislock.reactor.internal.lettuce.command.Sender;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
@@ -120,11 +121,10 @@ public final class Outbox implements Sender {
         };
     }
 
-    @SuppressWarnings("deprecation") // what replaces getTraceContextLater is too new
     private static TraceContext presentTrace(Tracing tracing, ContextView subscriber) {
         TraceContextProvider provider = subscriber.hasKey(TraceContextProvider.class)
                 ? subscriber.get(TraceContextProvider.class) : tracing.initialTraceContextProvider();
-        return provider.getTraceContextLater().contextWrite(subscriber)
+        return ReactiveApi.traceContext(provider).contextWrite(subscriber)
                 .toFuture().getNow(TraceContext.EMPTY); // it only looks into the context
     }
 

@@ -5,6 +5,7 @@ import io.lettuce.core.RedisURI;
 import io.lettuce.core.StatefulRedisConnectionImpl;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.codec.StringCodec;
+import io.redislock.reactor.internal.lettuce.command.ReactiveApi;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
@@ -98,7 +99,7 @@ public final class OwnConnection extends OwnConnections {
                 && "master".equals(known.getConnectionState().getRole())) { // from the handshake of RESP3
             return Mono.just(made);
         }
-        return WriteProbe.run(Endpoint.commands(made), unusedKey).timeout(FIRST_PROBE, Time.SYSTEM.timers())
+        return WriteProbe.run(ReactiveApi.of(made), unusedKey).timeout(FIRST_PROBE, Time.SYSTEM.timers())
                 .thenReturn(made)
                 .onErrorResume(OwnConnection::isFromReplica, refusal -> primary().doOnNext(found -> made.closeAsync()))
                 .onErrorReturn(made);

@@ -7,6 +7,7 @@ import io.lettuce.core.api.push.PushListener;
 import io.lettuce.core.api.push.PushMessage;
 import io.lettuce.core.codec.StringCodec;
 import io.lettuce.core.protocol.ProtocolVersion;
+import io.redislock.reactor.internal.lettuce.command.ReactiveApi;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.lettuce.pubsub.PubSub;
 import io.redislock.reactor.internal.store.KeyWatcher;
@@ -108,7 +109,7 @@ final class Tracking implements PushListener {
             return Mono.empty();
         }
         AtomicBoolean refusedBefore = new AtomicBoolean();
-        return Mono.defer(() -> Endpoint.commands(connection).clientTracking(TrackingArgs.Builder.enabled().noloop()))
+        return Mono.defer(() -> ReactiveApi.of(connection).clientTracking(TrackingArgs.Builder.enabled().noloop()))
                 .doOnError(failure -> WriteProbe.isInconclusive(failure) && !refusedBefore.getAndSet(true),
                         refusal -> fallBack(refusal.getMessage()
                                 + (RedisError.of(refusal) == RedisError.DENIED ? ". Grant +client|tracking" : ""),
@@ -127,7 +128,7 @@ final class Tracking implements PushListener {
 
     private void fallBack(String reason, StatefulRedisConnection<String, String> connection) {
         watching = false;
-        fallback.start(reason, Endpoint.commands(connection), sessionEnd.get());
+        fallback.start(reason, ReactiveApi.of(connection), sessionEnd.get());
         watcher.unwatched(keys);
         watcher.mayHaveChanged(keys);
     }

@@ -7,6 +7,7 @@ import io.lettuce.core.api.reactive.RedisReactiveCommands;
 import io.lettuce.core.pubsub.RedisPubSubAdapter;
 import io.lettuce.core.pubsub.StatefulRedisPubSubConnection;
 import io.lettuce.core.pubsub.api.reactive.RedisPubSubReactiveCommands;
+import io.redislock.reactor.internal.lettuce.command.ReactiveApi;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.QueueStore;
@@ -57,11 +58,10 @@ final class Subscriber extends RedisPubSubAdapter<String, String>
     private volatile Sinks.Empty<Void> echo = Sinks.empty();
 
     /** @param sender the text of this process's own messages */
-    @SuppressWarnings("deprecation") // the successor of reactive() needs Lettuce 7.8
     Subscriber(StatefulRedisPubSubConnection<String, String> connection, RedisReactiveCommands<String, String> main,
             Dialect dialect, String sender, String unusedKey, KeyWatcher watcher, Predicate<String> keys) {
         this.connection = connection;
-        this.redis = connection.reactive();
+        this.redis = ReactiveApi.ofPubSub(connection);
         this.main = main;
         this.dialect = dialect;
         this.sender = sender;

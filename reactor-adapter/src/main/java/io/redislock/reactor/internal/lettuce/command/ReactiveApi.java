@@ -1,0 +1,35 @@
+package io.redislock.reactor.internal.lettuce.command;
+
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.api.reactive.RedisReactiveCommands;
+import io.lettuce.core.pubsub.StatefulRedisPubSubConnection;
+import io.lettuce.core.pubsub.api.reactive.RedisPubSubReactiveCommands;
+import io.lettuce.core.tracing.TraceContext;
+import io.lettuce.core.tracing.TraceContextProvider;
+import reactor.core.publisher.Mono;
+
+/**
+ * The ways into Lettuce's reactive API. Lettuce 7.9 deprecates them, but 6.6 lacks their successors, so they are called
+ * only here.
+ */
+@SuppressWarnings("deprecation")
+public final class ReactiveApi {
+
+    private ReactiveApi() {
+    }
+
+    /** For commands whose writes need not be counted. */
+    public static RedisReactiveCommands<String, String> of(StatefulRedisConnection<String, String> connection) {
+        return connection.reactive();
+    }
+
+    public static RedisPubSubReactiveCommands<String, String> ofPubSub(
+            StatefulRedisPubSubConnection<String, String> connection) {
+        return connection.reactive();
+    }
+
+    /** Looks for the trace in the context of its subscriber. */
+    public static Mono<TraceContext> traceContext(TraceContextProvider provider) {
+        return provider.getTraceContextLater();
+    }
+}
