@@ -9,7 +9,7 @@ import io.lettuce.core.cluster.RedisClusterClient;
 import io.redislock.testsupport.RedisServer;
 import org.junit.jupiter.api.Test;
 
-class ClusterNodesTest {
+class NodeClientTest {
 
     @Test
     void aConnectionToANodeHasThePresentOptionsOfTheClusterClient() {
