@@ -3,8 +3,13 @@ package io.redislock.spring.boot;
 import static io.redislock.RedisLockException.unavailable;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import static org.mockito.Mockito.mock;
 
+import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.observation.DefaultMeterObservationHandler;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import io.micrometer.observation.ObservationRegistry;
 import io.redislock.test.InMemoryLocks;
 import io.redislock.testsupport.Await;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -19,6 +24,7 @@ import org.springframework.context.ApplicationContext;
 import org.springframework.scheduling.TaskScheduler;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
+import org.springframework.scheduling.annotation.SchedulingConfigurer;
 import org.springframework.scheduling.config.ScheduledTaskHolder;
 import reactor.core.publisher.Mono;
 
@@ -29,10 +35,11 @@ class MissedRunsTest {
     private static final String REPORT = "Unexpected error occurred in scheduled";
 
     private final InMemoryLocks locks = new InMemoryLocks();
-    private final ApplicationContextRunner runner = new ApplicationContextRunner()
+    private final ApplicationContextRunner withoutJobs = new ApplicationContextRunner()
             .withConfiguration(AutoConfigurations.of(RedisLockAutoConfiguration.class))
             .withBean(InMemoryLocks.class, () -> locks)
-            .withBean("taskScheduler", TaskScheduler.class, () -> mock(TaskScheduler.class)).withBean(Polling.class);
+            .withBean("taskScheduler", TaskScheduler.class, () -> mock(TaskScheduler.class));
+    private final ApplicationContextRunner runner = withoutJobs.withBean(Polling.class);
 
     @Test
     void eachJobReportsItsFirstMissedRunOnly(CapturedOutput output) {
@@ -47,6 +54,41 @@ class MissedRunsTest {
             trigger(context);
             assertThat(context.getBean(Polling.class).runs()).isEqualTo(2);
         });
+    }
+
+    @Test
+    void springCountsMissedRunsAsErrorsAndBusyOnesAsSuccesses(CapturedOutput output) {
+        MeterRegistry meters = new SimpleMeterRegistry();
+        ObservationRegistry observations = ObservationRegistry.create();
+        observations.observationConfig().observationHandler(new DefaultMeterObservationHandler(meters));
+        SchedulingConfigurer observed = tasks -> tasks.setObservationRegistry(observations);
+        runner.withBean(SchedulingConfigurer.class, () -> observed).run(context -> {
+            locks.makeBusy("prices");
+            trigger(context);
+            locks.makeUnavailable();
+            for (int second = 0; second < 10; second++) {
+                trigger(context);
+            }
+
+            assertThat(meters.get("tasks.scheduled.execution").tag("code.function", "prices").timers())
+                    .map(timer -> timer.getId().getTag("outcome") + " " + timer.count())
+                    .containsExactlyInAnyOrder("SUCCESS 1", "ERROR 10");
+            assertThat(output.getAll().split(REPORT)).hasSize(1 + 2);
+        });
+    }
+
+    @Test
+    void retryAdviceGetsEveryError(CapturedOutput output) throws ClassNotFoundException {
+        assumeTrue(NeighborBeans.RETRYABLE, "needs Spring 7, as in the runs on Boot 4");
+        withoutJobs.withBean(Class.forName(NeighborBeans.RESILIENCE + "RetryAnnotationBeanPostProcessor"))
+                .withBean(NeighborBeans.retryable(Polling.class)).run(context -> {
+                    locks.makeUnavailable();
+                    for (int second = 0; second < 3; second++) {
+                        trigger(context);
+                    }
+
+                    Await.until("each run has failed", () -> output.getAll().split(REPORT).length == 1 + 2 * 3);
+                });
     }
 
     @Test

@@ -65,7 +65,7 @@ import reactor.util.context.Context;
 @EnableCaching
 class NeighborBeans {
 
-    private static final String RESILIENCE = "org.springframework.resilience.annotation.";
+    static final String RESILIENCE = "org.springframework.resilience.annotation.";
     /** Spring has a reactive {@code @Retryable} since version 7, and the tests are compiled against 6. */
     static final boolean RETRYABLE = ClassUtils.isPresent(RESILIENCE + "Retryable", null);
 
@@ -91,7 +91,7 @@ class NeighborBeans {
         return ReactiveSecurityContextHolder.withAuthentication(new TestingAuthenticationToken("user", "", "pay"));
     }
 
-    private static Class<?> retryable(Class<?> bean) throws ClassNotFoundException {
+    static Class<?> retryable(Class<?> bean) throws ClassNotFoundException {
         Class<? extends Annotation> annotation = Class.forName(RESILIENCE + "Retryable").asSubclass(Annotation.class);
         return new ByteBuddy().subclass(bean)
                 .annotateType(AnnotationDescription.Builder.ofType(annotation).define("delay", 1L).build()).make()

@@ -4,17 +4,21 @@ import io.redislock.LockOptions;
 import java.lang.reflect.Method;
 import java.time.Duration;
 import java.time.LocalDateTime;
+import java.util.Collections;
 import java.util.Comparator;
+import java.util.List;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 
 import org.springframework.boot.convert.DurationStyle;
 import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
+import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.scheduling.annotation.Schedules;
 import org.springframework.scheduling.support.CronExpression;
 
-/** Compares a minimum hold with the period of a {@link Scheduled} method. */
+/** Compares a minimum hold with the period and the wait of a {@link Scheduled} method. */
 final class JobPeriod {
 
     /** Any fixed time, so that the warning does not depend on when the application starts. */
@@ -22,6 +26,21 @@ final class JobPeriod {
     private static final int CRON_RUNS = 16;
 
     private JobPeriod() {
+    }
+
+    static boolean isScheduled(Method method) {
+        return MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY).isPresent(Scheduled.class);
+    }
+
+    /** A minimum hold says that a trigger is meant to run once, but an instance that waits it out runs it again. */
+    static void warnIfRepeated(Method method, boolean skipIfBusy, LockOptions options, LockedWarnings warnings) {
+        Duration hold = Collections.max(List.of(options.holdAtLeast(), options.holdAfter()));
+        boolean outwaits = options.waitAtMost()
+                .map(wait -> skipIfBusy ? wait.compareTo(hold) >= 0 : !wait.isZero()).orElse(true);
+        if (!hold.isZero() && outwaits && isScheduled(method)) {
+            warnings.doubt(LockedWarnings.REPEATED_JOB, "the job has a minimum hold, but the other instances wait for "
+                    + "its lock, so they run it again or fail as busy", "Set skipIfBusy = true, and no waitAtMost.");
+        }
     }
 
     /** A hold begins just after its trigger, so even one of exactly the period covers the next trigger. */

@@ -37,6 +37,7 @@ import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.util.ClassUtils;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.util.context.ContextView;
 
 /** A method with {@link Locked}: what the annotation says, checked, and the lock around each call. */
 final class LockedMethod implements MethodInterceptor {
@@ -44,6 +45,13 @@ final class LockedMethod implements MethodInterceptor {
     static final int NOT_OVERRIDABLE = Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL;
     /** The default of {@link Locked#permits()}. Not 0 or -1, which someone might write to mean none or unlimited. */
     private static final int PERMITS_NOT_SET = Integer.MIN_VALUE;
+    private static final String BLOCKING_CALL = "If the work blocks, replace @Locked with "
+            + "locks.withLockCallable(key, lock -> work()).block(): inside a Mono it would block an event loop. Return "
+            + "a Mono or a Flux, or make it a suspending function, only if it never blocks.";
+    private static final String BLOCKING_JOB = "If the job blocks, remove @Locked, and return "
+            + "locks.withLockCallable(key, locks.defaults().noWait().holdAtLeast(..).finishOnCancel(), lock -> work())"
+            + ".onErrorComplete(busy()). If it never blocks, return a Mono or make it a suspending function, and set "
+            + "skipIfBusy = true, atLeast and finishOnCancel = true. Unless it skips and holds, each instance runs it.";
     private static final String SKIP_BY_HAND = " In place of skipIfBusy and atLeast, pass withLockCallable the options "
             + "locks.defaults().noWait().holdAtLeast(..), and add onErrorComplete(busy()).";
     private static final Pattern WITHOUT_UNIT = Pattern.compile("\\+?0*[1-9]\\d*");
@@ -81,9 +89,8 @@ final class LockedMethod implements MethodInterceptor {
         if (!suspending && (adapter == null || !adapter.getDescriptor().isDeferred())) {
             throw refused(method, "the method returns " + method.getReturnType().getSimpleName()
                             + ", and waiting for the lock would block its caller",
-                    "If the work blocks, replace @Locked with locks.withLockCallable(key, lock -> work()).block(): "
-                            + "inside a Mono it would block an event loop. Return a Mono or a Flux, or make it a "
-                            + "suspending function, only if it never blocks." + (skipIfBusy ? SKIP_BY_HAND : ""), null);
+                    JobPeriod.isScheduled(method) ? BLOCKING_JOB : BLOCKING_CALL + (skipIfBusy ? SKIP_BY_HAND : ""),
+                    null);
         }
         if ((method.getModifiers() & NOT_OVERRIDABLE) != 0) {
             throw refused(method, "the method is private, static or final, so Spring cannot put a lock around it",
@@ -105,8 +112,24 @@ final class LockedMethod implements MethodInterceptor {
             if (skipIfBusy) {
                 JobPeriod.warnIfCovered(method, own, placeholders, warnings);
             }
+            JobPeriod.warnIfRepeated(method, skipIfBusy, own, warnings);
+            if (!locked.expiry().isEmpty()) { // the configured expiry is known only at the first call
+                warnIfMeantAsInterval(locked, own);
+            }
         }
-        this.options = kept(() -> options(locked, locks.get().defaults()));
+        this.options = kept(() -> {
+            LockOptions chosen = options(locked, locks.get().defaults());
+            warnIfMeantAsInterval(locked, chosen);
+            return chosen;
+        });
+    }
+
+    private void warnIfMeantAsInterval(Locked locked, LockOptions chosen) {
+        chosen.maxHold().filter(maxHold -> !locked.autoRenew().isEmpty() && maxHold.compareTo(chosen.expiry()) <= 0)
+                .ifPresent(maxHold -> warnings.doubt(LockedWarnings.SHORT_HOLD,
+                        "autoRenew is the maximum hold, not the renewal interval: work is cancelled after " + maxHold
+                                + ", within the first expiry of " + chosen.expiry(),
+                        "Remove it, or set it to the longest time that work may take."));
     }
 
     /** First calls that race may each ask. Spring's {@code SingletonSupplier} would park their event loops. */
@@ -209,27 +232,27 @@ final class LockedMethod implements MethodInterceptor {
 
     private Mono<Object> one(MethodInvocation call, Function<RedisLock, Mono<?>> work) {
         @Nullable Object[] arguments = call.getArguments();
-        Supplier<Predicate<Throwable>> skipped = skipping == null ? null : skipping.skipped();
+        Function<ContextView, Predicate<Throwable>> skipped = skipping == null ? null : skipping.skipped();
         return Mono.deferContextual(context -> {
             Delegation delegation = Delegation.of(call, context);
             LockOptions chosen = delegation.applyTo(options.get());
             Mono<Object> result = severalKeys ? GuardedWork.one(acquireAll(arguments, chosen), chosen, work)
                     : locks.get().withLock(keys.get(0).of(arguments).get(0), chosen, work);
             result = returnsResponse ? result.doOnNext(response -> LateBody.check(response, warnings)) : result;
-            return delegation.passOn(skipped == null ? result : result.onErrorComplete(skipped.get()));
+            return delegation.passOn(skipped == null ? result : result.onErrorComplete(skipped.apply(context)));
         });
     }
 
     private Flux<Object> many(MethodInvocation call, Function<RedisLock, Publisher<?>> work) {
         @Nullable Object[] arguments = call.getArguments();
-        Supplier<Predicate<Throwable>> skipped = skipping == null ? null : skipping.skipped();
+        Function<ContextView, Predicate<Throwable>> skipped = skipping == null ? null : skipping.skipped();
         return Flux.deferContextual(context -> {
             Delegation delegation = Delegation.of(call, context);
             LockOptions chosen = delegation.applyTo(options.get());
             Flux<Object> result = severalKeys ? GuardedWork.many(acquireAll(arguments, chosen), chosen, work)
                     : locks.get().withLockMany(keys.get(0).of(arguments).get(0), chosen, work);
             result = returnsResponse ? result.doOnNext(response -> LateBody.check(response, warnings)) : result;
-            return delegation.passOn(skipped == null ? result : result.onErrorComplete(skipped.get()));
+            return delegation.passOn(skipped == null ? result : result.onErrorComplete(skipped.apply(context)));
         });
     }
 

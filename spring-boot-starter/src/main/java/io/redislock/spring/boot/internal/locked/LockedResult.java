@@ -14,9 +14,6 @@ import org.springframework.core.MethodParameter;
 import org.springframework.core.ReactiveAdapter;
 import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.core.ResolvableType;
-import org.springframework.core.annotation.MergedAnnotations;
-import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
-import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.util.ClassUtils;
 
 /** Checks the return type of a {@link Locked} method. */
@@ -37,7 +34,7 @@ final class LockedResult {
         MethodParameter result = new MethodParameter(method, -1);
         boolean mayBeEmpty =
                 adapter != null ? adapter.supportsEmpty() : result.isOptional() || returnsUnitOrVariable(method);
-        boolean ignored = MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY).isPresent(Scheduled.class);
+        boolean ignored = JobPeriod.isScheduled(method);
         if (mayBeEmpty || ignored) {
             return;
         }
