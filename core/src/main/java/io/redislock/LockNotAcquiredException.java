@@ -41,11 +41,28 @@ public final class LockNotAcquiredException extends RedisLockException {
      */
     public LockNotAcquiredException(String key, long attempts, Duration waited, @Nullable Duration holderRemaining,
             @Nullable Duration heldHereFor) {
-        super(key, message(key, attempts, waited, holderRemaining, heldHereFor), null, false);
+        this(key, attempts, waited, holderRemaining, heldHereFor, "");
+    }
+
+    private LockNotAcquiredException(String key, long attempts, Duration waited, @Nullable Duration holderRemaining,
+            @Nullable Duration heldHereFor, String hint) {
+        super(key, message(key, attempts, waited, holderRemaining, heldHereFor) + hint, null, false);
         this.heldHereFor = heldHereFor;
         this.attempts = attempts;
         this.waited = waited;
         this.holderRemaining = holderRemaining;
+    }
+
+    /**
+     * {@return the exception for a key that has no expiry, and so is probably no lock}
+     *
+     * @param key the key as the caller gave it
+     * @param attempts how many attempts there were, at least 1
+     * @param waited time from the subscription to the last answer
+     */
+    public static LockNotAcquiredException neverExpiring(String key, long attempts, Duration waited) {
+        return new LockNotAcquiredException(key, attempts, waited, null, null, "; its key never expires, so it may be "
+                + "data and not a lock. Give the lock another key or set a keyPrefix, and do not delete the key unread");
     }
 
     /**

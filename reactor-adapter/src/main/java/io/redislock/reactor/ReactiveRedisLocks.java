@@ -526,7 +526,7 @@ public interface ReactiveRedisLocks {
     default <T> Mono<T> withLocksCallable(Collection<String> keys, LockOptions options,
             LocksCallable<? extends T> work) {
         Objects.requireNonNull(work, "work");
-        return GuardedWork.blocking(aroundWork(keys, options), options, all -> work.call(SeveralKeys.parts(all)));
+        return GuardedWork.blocking(aroundWork(keys, options), options, all -> work.call(SeveralKeys.parts(all)), work);
     }
 
     /**

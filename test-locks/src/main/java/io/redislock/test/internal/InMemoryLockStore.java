@@ -200,4 +200,10 @@ public class InMemoryLockStore implements LockStore {
         }
         return NestedReplies.reply(new Answer<>(reply, false));
     }
+
+    /** A key without an expiry is one that a test has made busy. */
+    @Override
+    public boolean mayHoldData() {
+        return false;
+    }
 }

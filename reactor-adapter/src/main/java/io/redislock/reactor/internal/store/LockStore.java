@@ -138,4 +138,9 @@ public interface LockStore {
      * Closes what the store opened, completes when that is done. Commands in flight and later ones fail. Idempotent.
      */
     Mono<Void> close();
+
+    /** Whether the application can keep its own data under the same keys. */
+    default boolean mayHoldData() {
+        return true;
+    }
 }

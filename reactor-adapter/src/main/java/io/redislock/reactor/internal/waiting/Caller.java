@@ -15,6 +15,7 @@ import io.redislock.reactor.internal.store.Outages.Call;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.CallerTrace;
+import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.work.CallContext;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -30,6 +31,8 @@ import reactor.util.context.Context;
  * the monitor of the key. How the call waits is in {@link Waiter}, a subclass so that each call is a single object.
  */
 abstract class Caller {
+
+    private static final Log LOG = Log.of("io.redislock.reactor.RedisLock");
 
     final Leases leases;
     final LockOptions options;
@@ -187,13 +190,21 @@ abstract class Caller {
     /**
      * @param holderRemaining what is left of the holder's lease; {@code null} when it has no end or is not known
      * @param heldHereFor how long a holder in this process has had it; {@code null} when the holder is elsewhere
+     * @param neverExpires whether the key is known to have no expiry
      */
-    void notAcquired(@Nullable Duration holderRemaining, @Nullable Duration heldHereFor) {
+    void notAcquired(@Nullable Duration holderRemaining, @Nullable Duration heldHereFor, boolean neverExpires) {
         signal(() -> {
+            boolean mayBeData = neverExpires && environment.store().mayHoldData();
+            // Logged too, because a 409 or a skipped job shows no message.
+            if (mayBeData && environment.dataWarnings().allows(key.name())) {
+                LOG.warn("{}", LockNotAcquiredException.neverExpiring(key.name(), attempts, waited()).getMessage());
+            }
             listener().notAcquired(options.name(), key.name(), waited(), attempts);
             waitEnded();
             if (emptyWhenBusy) {
                 subscriber().onComplete();
+            } else if (mayBeData) {
+                subscriber().onError(LockNotAcquiredException.neverExpiring(key.name(), attempts, waited()));
             } else {
                 subscriber().onError(new LockNotAcquiredException(key.name(), attempts, waited(), holderRemaining,
                         heldHereFor));

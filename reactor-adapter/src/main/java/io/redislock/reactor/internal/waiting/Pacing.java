@@ -25,6 +25,7 @@ final class Pacing {
     private boolean changed;
     private boolean polled;
     private long holderEndNanos = Moments.NEVER;
+    private boolean neverExpires;
     private long askedNanos;
     private boolean askedAfterChange;
     private boolean askedWhileHeldHere;
@@ -61,6 +62,11 @@ final class Pacing {
     /** What is left of the holder's lease; {@code null} when it has no end or is not known. */
     @Nullable Duration holderRemaining(long now) {
         return holderEndNanos == Moments.NEVER ? null : Duration.ofNanos(Math.max(0, holderEndNanos - now));
+    }
+
+    /** Whether the last answer was that the key has no expiry. */
+    boolean neverExpires() {
+        return neverExpires;
     }
 
     long askedNanos() {
@@ -102,6 +108,7 @@ final class Pacing {
 
     void acquired() {
         holderEndNanos = Moments.NEVER;
+        neverExpires = false;
         pace = null;
         changed = false;
         mayBeFree();
@@ -115,6 +122,7 @@ final class Pacing {
         long endNanos = remaining == null ? Moments.NEVER : Moments.after(now, remaining);
         boolean newHolder = pace == null || Math.abs(holderEndNanos - endNanos) > ChangePace.SHORTEST_GAP_NANOS;
         holderEndNanos = endNanos;
+        neverExpires = remaining == null;
         if (pace == null) {
             pace = new ChangePace(retryDelay);
         }

@@ -290,8 +290,9 @@ final class Waiting {
             waiters.remove(waiter);
             HeldLease here = holders.keepOut(waiter) ? holders.oldest() : null;
             Duration elsewhere = pacing.holderRemaining(now);
+            boolean neverExpires = here == null && pacing.neverExpires();
             steps.then(() -> waiter.notAcquired(here == null ? elsewhere : here.lease().remaining(),
-                    here == null ? null : here.heldFor()));
+                    here == null ? null : here.heldFor(), neverExpires));
             return;
         }
         steps.then(waiter::reportBusy);

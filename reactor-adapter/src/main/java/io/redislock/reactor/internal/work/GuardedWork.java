@@ -44,7 +44,14 @@ public final class GuardedWork {
     public static <T> Mono<T> blocking(Mono<RedisLock> acquisition, LockOptions options,
             LockCallable<? extends T> work) {
         Objects.requireNonNull(work, "work");
-        return one(acquisition, options, lock -> Mono.<T>create(sink -> new BlockingCall<>(lock, work, sink).start()));
+        return blocking(acquisition, options, work, work);
+    }
+
+    /** @param original the application's function, which the work adapts */
+    public static <T> Mono<T> blocking(Mono<RedisLock> acquisition, LockOptions options,
+            LockCallable<? extends T> work, Object original) {
+        LockCallable<T> call = lock -> UnfinishedResult.checked(work.call(lock), original, lock.key());
+        return one(acquisition, options, lock -> Mono.<T>create(sink -> new BlockingCall<>(lock, call, sink).start()));
     }
 
     /** See {@link Guard#lossError}. */

@@ -1,0 +1,31 @@
+package io.redislock.reactor.internal.work;
+
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.time.Log;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Future;
+import org.jspecify.annotations.Nullable;
+import org.reactivestreams.Publisher;
+
+/** Warns of a blocking function that returns its work instead of doing it, once for each place in the code. */
+final class UnfinishedResult {
+
+    private static final Log LOG = Log.of("io.redislock.reactor.RedisLock");
+    /** Names, because the classes would keep their loaders alive. */
+    private static final Set<String> REPORTED = ConcurrentHashMap.newKeySet();
+
+    private UnfinishedResult() {
+    }
+
+    /** @param function the application's own, whose class identifies the place */
+    static <T> @Nullable T checked(@Nullable T result, Object function, String key) {
+        boolean unfinished = result instanceof Publisher || result instanceof Future<?> future && !future.isDone();
+        if (unfinished && REPORTED.add(function.getClass().getName())) {
+            LOG.warn("The blocking function {} under the lock {} has returned a publisher or an unfinished future, "
+                    + "which runs after the release, if at all. Use withLock or withLocks for work that does not block",
+                    function.getClass().getName(), WireText.shown(key));
+        }
+        return result;
+    }
+}

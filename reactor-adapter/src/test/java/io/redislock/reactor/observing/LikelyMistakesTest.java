@@ -1,0 +1,90 @@
+package io.redislock.reactor.observing;
+
+import static io.redislock.RedisLockException.busy;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.redislock.LockOptions;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.support.LocksFixture;
+import io.redislock.reactor.support.LoggedLines;
+import io.redislock.test.InMemoryLocks;
+import io.redislock.testsupport.Await;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import reactor.core.publisher.Mono;
+
+/** Each gets one warning that names the remedy, and the call ends as it would without. */
+class LikelyMistakesTest {
+
+    @RegisterExtension
+    static final LocksFixture on = LocksFixture.onTheSharedServer();
+
+    private static final LockOptions ONCE = LocksFixture.PATIENT.noWait();
+
+    private final ReactiveRedisLocks locks = on.locks();
+    private final String key = on.freshKey();
+    private final LoggedLines log = new LoggedLines();
+
+    @AfterEach
+    void restoreTheLog() {
+        log.close();
+    }
+
+    @Test
+    void aBlockingFunctionReturnsAPublisher() {
+        Mono<String> save = Mono.fromSupplier(() -> "saved");
+
+        assertThat(locks.withLockCallable(key, lock -> save).repeat(2).blockLast(Await.PATIENCE)).isSameAs(save);
+
+        assertThat(log.naming(key)).singleElement().asString().contains("WARN", "after the release", "withLock");
+    }
+
+    @Test
+    void eachFunctionUnderSeveralKeysIsReported() {
+        locks.withLocksCallable(List.of(key), held -> Mono.never()).block(Await.PATIENCE);
+        locks.withLocksCallable(List.of(key), held -> new CompletableFuture<>()).block(Await.PATIENCE);
+
+        assertThat(log.naming(key)).hasSize(2);
+    }
+
+    @Test
+    void finishedResultsAreNoMistake() {
+        locks.withLockCallable(key, lock -> "done").block(Await.PATIENCE);
+        locks.withLockCallable(key, lock -> CompletableFuture.completedFuture("done")).block(Await.PATIENCE);
+
+        assertThat(log.naming(key)).isEmpty();
+    }
+
+    @Test
+    void theKeyIsDataWithoutAnExpiry() {
+        on.redis().set(key, "an order");
+
+        assertThat(locks.acquire(key, ONCE).block(Await.PATIENCE)).isNull();
+        assertThat(log.naming(key)).singleElement().asString().contains("WARN", "never expires", "keyPrefix");
+        for (LockOptions kind : List.of(ONCE, ONCE.fenced(), ONCE.readLock(), ONCE.permits(2))) {
+            assertThatThrownBy(() -> locks.acquireOrFail(key, kind).block(Await.PATIENCE)).matches(busy())
+                    .hasMessageContainingAll("never expires", "may be data");
+        }
+
+        assertThat(log.naming(key)).hasSize(1);
+        assertThat(on.redis().get(key)).isEqualTo("an order");
+    }
+
+    @Test
+    void aLeaseAndATestsBusyKeyAreNoData() {
+        on.put(key, "another", Duration.ofMinutes(1));
+        InMemoryLocks inMemory = new InMemoryLocks();
+        inMemory.makeBusy(key);
+
+        for (ReactiveRedisLocks each : List.of(locks, inMemory)) {
+            assertThatThrownBy(() -> each.acquireOrFail(key, ONCE).block(Await.PATIENCE)).matches(busy())
+                    .hasMessageNotContaining("never expires");
+        }
+        assertThat(log.naming(key)).isEmpty();
+    }
+}
