@@ -95,6 +95,19 @@ public final class Sentinels implements AutoCloseable {
                 .collect(Collectors.joining(",", "redis-sentinel://", "?sentinelMasterId=" + NAME));
     }
 
+    /** Restarts the Sentinels that were killed, resumes those that were paused, and returns when all agree again. */
+    public void revive() {
+        for (EmbeddedRedis server : servers) {
+            if (server.isRunning()) {
+                server.resume();
+            } else {
+                server.restart();
+                RedisCommand.order(server, PACE);
+            }
+        }
+        awaitAgreement(redis.primary());
+    }
+
     /** From now on, a primary that does not answer for 1.5 s is replaced, also when only this JVM stands still. */
     public void alert() {
         downAfter(ALERT_MILLIS);

@@ -10,7 +10,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
 
-/** The recipes as docs/guide.md prints them, but for the periods of the jobs and the address of Redis. */
+/** The recipes as docs/guide.md prints them, but for the address of Redis and, if asked, the periods of the jobs. */
 final class Guide {
 
     /** Each text of the page, and what replaces it. */
@@ -27,12 +27,20 @@ final class Guide {
 
     private final String page;
 
-    Guide() throws IOException {
-        String text = Files.readString(Documentation.topFolder().resolve("docs/guide.md"));
+    private Guide(String page) {
+        this.page = page;
+    }
+
+    static Guide asPrinted() throws IOException {
+        return new Guide(Files.readString(Documentation.topFolder().resolve("docs/guide.md")));
+    }
+
+    static Guide withShorterPeriods() throws IOException {
+        String text = asPrinted().page;
         for (var period : SHORTER_PERIODS.entrySet()) {
             text = replace(text, period.getKey(), period.getValue());
         }
-        page = text;
+        return new Guide(text);
     }
 
     /** The source of each class, by its name. */

@@ -12,7 +12,6 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
 import java.util.List;
-import java.util.Locale;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.BooleanSupplier;
 import java.util.stream.IntStream;
@@ -20,11 +19,13 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.condition.EnabledIf;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** The guide's recipes in two fresh JVMs with two processors each, in which nothing is warmed up or exempted. */
+@EnabledIf("isChosen")
 class OrdinaryServiceTest {
 
     private static final List<String> JOBS = List.of("invoices", "prices", "cleanup", "archive");
@@ -57,8 +58,11 @@ class OrdinaryServiceTest {
     }
 
     static Stream<Run> runs() {
-        String chosen = System.getProperty("service.runs", "").strip().toUpperCase(Locale.ROOT);
-        return chosen.isEmpty() ? Stream.of(Run.values()) : Stream.of(chosen.split(" +")).map(Run::valueOf);
+        return Run.chosen().stream().filter(run -> run != Run.MAINTENANCE);
+    }
+
+    static boolean isChosen() {
+        return runs().findAny().isPresent();
     }
 
     @ParameterizedTest
@@ -96,7 +100,7 @@ class OrdinaryServiceTest {
     }
 
     private void start(Run run) throws Exception {
-        Guide guide = new Guide();
+        Guide guide = Guide.withShorterPeriods();
         Path folder = Files.createDirectories(Path.of("target/runs", run.name()).toAbsolutePath());
         String classPath = Build.compile(guide, run, folder);
         database.reset(guide.sql());

@@ -1,6 +1,8 @@
 package io.redislock.service;
 
 import java.util.List;
+import java.util.Locale;
+import java.util.stream.Stream;
 
 /** What varies between the runs. Unless a run says otherwise, it has Spring Boot 4 and JDK 17. */
 enum Run {
@@ -14,7 +16,9 @@ enum Run {
     REACTOR_TOOLS(Server.STANDALONE, Extra.REACTOR_TOOLS),
     REFRESH(Server.STANDALONE, Extra.REFRESH),
     VIRTUAL_THREADS(Server.STANDALONE, Extra.VIRTUAL_THREADS),
-    BOOT_3(Server.STANDALONE, Extra.BOOT_3, Extra.EVICTION);
+    BOOT_3(Server.STANDALONE, Extra.BOOT_3, Extra.EVICTION),
+    /** Has its own steps, in {@link MaintenanceTest}. */
+    MAINTENANCE(Server.SENTINEL);
 
     /** What a team adds to the recipes. */
     enum Extra {
@@ -45,6 +49,12 @@ enum Run {
     Run(Server server, Extra... extras) {
         this.server = server;
         this.extras = List.of(extras);
+    }
+
+    /** Those that the command line names, or else all. */
+    static List<Run> chosen() {
+        String names = System.getProperty("service.runs", "").strip().toUpperCase(Locale.ROOT);
+        return names.isEmpty() ? List.of(values()) : Stream.of(names.split(" +")).map(Run::valueOf).toList();
     }
 
     boolean has(Extra extra) {

@@ -24,7 +24,7 @@ enum Server {
                 opened.accept(redis);
                 Sentinels sentinels = Sentinels.watch(redis);
                 opened.accept(sentinels);
-                yield List.of("sentinel.master: main", "sentinel.nodes: " + addresses(sentinels.servers()));
+                yield settingsOf(sentinels);
             }
             case CLUSTER -> {
                 RedisCluster cluster = RedisCluster.start(3, 0);
@@ -32,6 +32,10 @@ enum Server {
                 yield List.of("cluster.nodes: " + addresses(cluster.nodes()));
             }
         };
+    }
+
+    static List<String> settingsOf(Sentinels sentinels) {
+        return List.of("sentinel.master: main", "sentinel.nodes: " + addresses(sentinels.servers()));
     }
 
     private static List<String> single(Consumer<AutoCloseable> opened, String... config) {
