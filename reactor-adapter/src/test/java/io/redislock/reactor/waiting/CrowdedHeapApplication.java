@@ -24,10 +24,19 @@ final class CrowdedHeapApplication {
 
     private static final Duration LONG = Duration.ofMinutes(5);
 
+    private static final AtomicInteger SERVED = new AtomicInteger();
+    private static final AtomicInteger REFUSED = new AtomicInteger();
+
+    /** A field, so that the compiler cannot leave out the allocation. */
+    private static volatile byte[] garbage;
+
     private CrowdedHeapApplication() {
     }
 
-    /** Takes the URI, the megabytes to keep, the megabytes to leave as old garbage, and the number of calls. */
+    /**
+     * Takes the URI, the megabytes to keep, the megabytes to leave as old garbage, the number of bursts, the calls in
+     * each, the bytes of garbage that each caller makes, and those that it retains.
+     */
     public static void main(String[] args) {
         ProcessHandle.current().parent().ifPresent(test -> test.onExit().thenRun(() -> System.exit(1)));
         try {
@@ -36,7 +45,11 @@ final class CrowdedHeapApplication {
                     .defaults(LockOptions.defaults().expiry(LONG).commandTimeout(LONG).waitAtMost(LONG)).build();
             Flux.range(0, 1_000).concatMap(i -> call(locks, i)).blockLast();
             tenured(Integer.parseInt(args[2]));
-            burst(locks, Integer.parseInt(args[3]));
+            for (int i = 0; i < Integer.parseInt(args[3]); i++) {
+                burst(locks, Integer.parseInt(args[4]), Integer.parseInt(args[5]), Integer.parseInt(args[6]));
+            }
+            System.out.println("served=" + SERVED);
+            System.out.println("refused=" + REFUSED);
             System.out.println("later=" + Flux.range(0, LATER_CALLS)
                     .flatMap(i -> call(locks, i).onErrorComplete(), LATER_CALLS).count().block());
             Reference.reachabilityFence(kept);
@@ -47,26 +60,26 @@ final class CrowdedHeapApplication {
         }
     }
 
-    private static void burst(ReactiveRedisLocks locks, int calls) throws InterruptedException {
+    private static void burst(ReactiveRedisLocks locks, int calls, int garbageBytes, int retainedBytes)
+            throws InterruptedException {
         Scanner test = new Scanner(System.in, StandardCharsets.UTF_8);
-        AtomicInteger served = new AtomicInteger();
-        AtomicInteger refused = new AtomicInteger();
         CountDownLatch ended = new CountDownLatch(calls);
         System.out.println(PAUSE);
         test.nextLine();
         for (int i = 0; i < calls; i++) {
-            call(locks, i).subscribe(value -> served.incrementAndGet(), failure -> {
+            garbage = new byte[garbageBytes];
+            byte[] request = new byte[retainedBytes];
+            call(locks, i).subscribe(value -> SERVED.incrementAndGet(), failure -> {
                 if (failure instanceof LockUnavailableException && failure.getMessage().contains("maxPending")
-                        && refused.getAndIncrement() == 0) {
+                        && REFUSED.getAndIncrement() == 0) {
                     System.out.println("refusal=" + failure.getMessage());
                 }
+                Reference.reachabilityFence(request);
                 ended.countDown();
             }, ended::countDown);
         }
         System.out.println(RESUME);
         ended.await();
-        System.out.println("served=" + served);
-        System.out.println("refused=" + refused);
     }
 
     private static Mono<Integer> call(ReactiveRedisLocks locks, int number) {

@@ -8,13 +8,18 @@ import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Scanner;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Calls pile up behind a paused Redis, in a JVM of 256 MB that has other uses for its heap. */
@@ -23,6 +28,23 @@ class CrowdedHeapTest {
 
     /** A JVM with an almost full heap may collect garbage for minutes without running out of memory. */
     private static final int PATIENCE_MINUTES = 3;
+
+    private static final String GENERATIONAL_SHENANDOAH = "-XX:+UseShenandoahGC -XX:ShenandoahGCMode=generational";
+
+    /** What {@link CrowdedHeapApplication} does. The bytes are those of each caller. */
+    private record Load(int keptMegabytes, int deadMegabytes, int bursts, int calls, int garbageBytes, int keptBytes) {
+
+        List<String> arguments() {
+            return Stream.of(keptMegabytes, deadMegabytes, bursts, calls, garbageBytes, keptBytes)
+                    .map(String::valueOf).toList();
+        }
+    }
+
+    /** ZGC has one generation on JDK 17, and two on JDK 25. */
+    static Stream<String> concurrentCollectors() {
+        return Stream.of("-XX:+UseZGC", "-XX:+UseShenandoahGC", GENERATIONAL_SHENANDOAH)
+                .filter(collector -> Runtime.version().feature() >= 25 || !collector.equals(GENERATIONAL_SHENANDOAH));
+    }
 
     @ParameterizedTest
     @ValueSource(strings = {"-XX:+UseG1GC", "-XX:+UseSerialGC", "-XX:+UseParallelGC"})
@@ -38,9 +60,30 @@ class CrowdedHeapTest {
 
     @Tag("thorough")
     @ParameterizedTest
-    @ValueSource(strings = {"-XX:+UseZGC", "-XX:+UseShenandoahGC"})
+    @MethodSource("concurrentCollectors")
     void concurrentCollectorsAreJudgedToo(String collector) throws Exception {
         callsAreRefusedBeforeTheHeapRunsOut(collector);
+    }
+
+    @Tag("thorough")
+    @Test
+    void whatCallersRetainIsNotTakenForGarbage() throws Exception {
+        assertThat(run("-XX:+UseZGC", new Load(60, 0, 1, 50_000, 0, 4096)).get("refusal"))
+                .contains("heap is nearly full");
+    }
+
+    @Tag("thorough")
+    @Test
+    void garbageThatIsMadeDuringACycleRefusesNothing() throws Exception {
+        halfLiveHeapRefusesNothingAmidMuchGarbage("-XX:+UseZGC");
+    }
+
+    @EnabledIfSystemProperty(named = "redislock.thorough", matches = "true")
+    @ParameterizedTest
+    @MethodSource("concurrentCollectors")
+    @ValueSource(strings = {"-XX:+UseG1GC", "-XX:+UseSerialGC", "-XX:+UseParallelGC"})
+    void halfLiveHeapRefusesNothingAmidMuchGarbage(String collector) throws Exception {
+        assertThat(run(collector, new Load(60, 0, 4, 30_000, 8192, 0))).containsEntry("served", "120000");
     }
 
     @Test
@@ -64,14 +107,21 @@ class CrowdedHeapTest {
                 .containsEntry("served", "20000");
     }
 
-    private static Map<String, String> run(String option, int keptMegabytes, int deadMegabytes, int calls)
+    private static Map<String, String> run(String options, int keptMegabytes, int deadMegabytes, int calls)
             throws IOException, InterruptedException {
+        return run(options, new Load(keptMegabytes, deadMegabytes, 1, calls, 0, 0));
+    }
+
+    private static Map<String, String> run(String options, Load load) throws IOException, InterruptedException {
         try (EmbeddedRedis redis = EmbeddedRedis.start()) {
-            Process application = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "java").toString(),
-                    "-Xmx256m", "-XX:+ExitOnOutOfMemoryError", "-XX:TieredStopAtLevel=1", option,
-                    "-cp", System.getProperty("java.class.path"), CrowdedHeapApplication.class.getName(), redis.uri(),
-                    Integer.toString(keptMegabytes), Integer.toString(deadMegabytes), Integer.toString(calls))
-                    .redirectErrorStream(true).start();
+            List<String> command = new ArrayList<>(List.of(
+                    Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                    "-Xmx256m", "-XX:+ExitOnOutOfMemoryError", "-XX:TieredStopAtLevel=1",
+                    "-cp", System.getProperty("java.class.path")));
+            command.addAll(List.of(options.split(" ")));
+            command.addAll(List.of(CrowdedHeapApplication.class.getName(), redis.uri()));
+            command.addAll(load.arguments());
+            Process application = new ProcessBuilder(command).redirectErrorStream(true).start();
             // Through the handle, which leaves the output open to be read to its end.
             application.onExit().orTimeout(PATIENCE_MINUTES, TimeUnit.MINUTES)
                     .whenComplete((ended, late) -> application.toHandle().destroyForcibly());

@@ -6,7 +6,7 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Time;
-import java.util.function.BooleanSupplier;
+import java.util.function.LongPredicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
@@ -53,9 +53,9 @@ public final class Admission {
     private final LockListener listener;
     private final long limit;
     private final boolean followsHeap;
-    private final Supplier<BooleanSupplier> heap;
+    private final Supplier<LongPredicate> heap;
     /** For the present backlog; {@code null} while there is none. */
-    private @Nullable BooleanSupplier heapNearlyFull;
+    private @Nullable LongPredicate heapNearlyFull;
     private final long[] used = new long[Slot.values().length];
     private long pending;
     private int callsUntilReading;
@@ -65,7 +65,7 @@ public final class Admission {
         this(store, maxPending, listener, Heap.nearlyFull(time));
     }
 
-    Admission(LockStore store, @Nullable Integer maxPending, LockListener listener, Supplier<BooleanSupplier> heap) {
+    Admission(LockStore store, @Nullable Integer maxPending, LockListener listener, Supplier<LongPredicate> heap) {
         this.heap = heap;
         this.store = store;
         this.listener = listener;
@@ -158,7 +158,7 @@ public final class Admission {
         if (heapNearlyFull == null) {
             heapNearlyFull = heap.get();
         }
-        boolean full = heapNearlyFull.getAsBoolean();
+        boolean full = heapNearlyFull.test(load * HEAP_PER_CALL);
         callsUntilReading = full ? 0 : CALLS_PER_READING;
         return full;
     }

@@ -9,11 +9,12 @@ import java.lang.management.MemoryUsage;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.function.BooleanSupplier;
+import java.util.function.LongPredicate;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
- * Tells whether the heap is nearly full of live data.
+ * Tells whether the heap is nearly full of live data. ZGC and Shenandoah are left to {@link ConcurrentCollector}.
  *
  * <p>Present usage cannot tell that, because garbage fills a healthy heap too. So each pool counts with what its last
  * collection left in it. G1's old generation is the exception: that figure is not updated while marking finds nothing
@@ -39,18 +40,23 @@ final class Heap {
     private static final double FULL_OLD_GENERATION = 0.95;
 
     private static volatile List<MemoryPoolMXBean> pools = List.of();
+    private static volatile @Nullable ConcurrentCollector concurrent;
 
     /** What each pool's last collection had left when the backlog began. */
     private final Map<MemoryPoolMXBean, Long> before = new HashMap<>();
     private long lastOfG1 = -1;
+    private @Nullable LongPredicate concurrentJudge;
 
     private Heap() {
     }
 
-    /** Supplies a judge for each backlog. Locks in memory and simulations ignore the heap, to stay deterministic. */
-    static Supplier<BooleanSupplier> nearlyFull(Time time) {
+    /**
+     * Supplies a judge for each backlog, which takes its present size in bytes. Locks in memory and simulations ignore
+     * the heap, to stay deterministic.
+     */
+    static Supplier<LongPredicate> nearlyFull(Time time) {
         if (time != Time.SYSTEM) {
-            return () -> () -> false;
+            return () -> backlog -> false;
         }
         if (pools.isEmpty()) {
             LibraryThreads.connecting().schedule(Heap::findPools);
@@ -60,41 +66,50 @@ final class Heap {
 
     private static void findPools() {
         try {
-            pools = ManagementFactory.getMemoryPoolMXBeans().stream()
+            List<MemoryPoolMXBean> found = ManagementFactory.getMemoryPoolMXBeans().stream()
                     .filter(pool -> pool.getType() == MemoryType.HEAP).toList();
+            concurrent = ConcurrentCollector.find(found);
+            pools = found;
         } catch (LinkageError | RuntimeException absent) {
             // A runtime without java.management keeps the limit that follows from the maximum heap.
         }
     }
 
-    private boolean isNearlyFull() {
-        long live = 0;
-        double full = FULL_HEAP;
+    private boolean isNearlyFull(long backlog) {
         try {
-            for (MemoryPoolMXBean pool : pools) {
-                MemoryUsage usage = pool.getCollectionUsage();
-                if (usage != null && usage.getUsed() == before.merge(pool, usage.getUsed(), (a, b) -> a)) {
-                    usage = null; // no collection has changed it since
-                }
-                if (pool.getName().equals("G1 Old Gen")) {
-                    MemoryUsage present = pool.getUsage();
-                    if (lastOfG1 < 0 || !isJump(lastOfG1, present.getUsed(), Runtime.getRuntime().maxMemory())) {
-                        usage = present;
-                        lastOfG1 = present.getUsed();
-                    }
-                    full = FULL_G1_HEAP;
-                }
-                if (usage != null) {
-                    live += usage.getUsed();
-                    // Eden and the survivor spaces, which may well be full, support no threshold.
-                    if (pool.isUsageThresholdSupported() && usage.getMax() > 0
-                            && usage.getUsed() > FULL_OLD_GENERATION * usage.getMax()) {
-                        return true;
-                    }
-                }
+            if (concurrentJudge == null && concurrent != null) {
+                concurrentJudge = concurrent.nearlyFull();
             }
+            return concurrentJudge == null ? poolsAreNearlyFull() : concurrentJudge.test(backlog);
         } catch (RuntimeException | InternalError unreadable) { // MemoryUsage rejects figures that are inconsistent
             return false;
+        }
+    }
+
+    private boolean poolsAreNearlyFull() {
+        long live = 0;
+        double full = FULL_HEAP;
+        for (MemoryPoolMXBean pool : pools) {
+            MemoryUsage usage = pool.getCollectionUsage();
+            if (usage != null && usage.getUsed() == before.merge(pool, usage.getUsed(), (a, b) -> a)) {
+                usage = null; // no collection has changed it since
+            }
+            if (pool.getName().equals("G1 Old Gen")) {
+                MemoryUsage present = pool.getUsage();
+                if (lastOfG1 < 0 || !isJump(lastOfG1, present.getUsed(), Runtime.getRuntime().maxMemory())) {
+                    usage = present;
+                    lastOfG1 = present.getUsed();
+                }
+                full = FULL_G1_HEAP;
+            }
+            if (usage != null) {
+                live += usage.getUsed();
+                // Eden and the survivor spaces, which may well be full, support no threshold.
+                if (pool.isUsageThresholdSupported() && usage.getMax() > 0
+                        && usage.getUsed() > FULL_OLD_GENERATION * usage.getMax()) {
+                    return true;
+                }
+            }
         }
         return live > full * Runtime.getRuntime().maxMemory();
     }

@@ -34,7 +34,7 @@ class AdmissionLincheckTest {
 
         private static final int LIMIT = 3;
 
-        private final Admission admission = new Admission(null, LIMIT, new LockListener() { }, () -> () -> false);
+        private final Admission admission = new Admission(null, LIMIT, new LockListener() { }, () -> backlog -> false);
         private final Window window = new Window(new Standstill(), 1, Runnable::run);
         private final AtomicInteger atServer = new AtomicInteger();
         private final AtomicInteger pending = new AtomicInteger();

@@ -86,7 +86,7 @@ class AdmissionTest {
     }
 
     private Admission admission(@Nullable Integer maxPending) {
-        return new Admission(null, maxPending, new LockListener() { }, () -> () -> {
+        return new Admission(null, maxPending, new LockListener() { }, () -> backlog -> {
             readings++;
             return heapFull;
         });
