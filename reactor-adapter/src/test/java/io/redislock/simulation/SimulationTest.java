@@ -29,6 +29,7 @@ class SimulationTest {
     @CsvSource({
         "656871750528, a writer sets its mark while its last attempt meets another writer",
         "378282443243, a flight finds its value under the lock and loses the reply to its release",
+        "1439, a failover loses the release of a lock that the replica has",
         "304081913719, a Redlock release waits behind a slow server's renewal"})
     @Tag("slow")
     void rareRaceBreaksNoRule(String seed, String race) throws Exception {
