@@ -1,5 +1,11 @@
 name: CI
-on: [push, pull_request]
+on:
+  push:
+    branches: [main]
+  pull_request:
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 permissions:
   contents: read
 jobs:
@@ -22,4 +28,27 @@ jobs:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the releases are built from their commits
+      - uses: actions/cache@v5
+        with:
+          path: ~/.m2/repository
+          key: maven-${{ strategy.job-index }}-${{ hashFiles('**/pom.xml') }}
+          restore-keys: maven-${{ strategy.job-index }}-
+      - name: Let root use the cached repository
+        run: |
+          mkdir -p ~/.m2/repository
+          sudo mkdir -p ~root/.m2
+          sudo ln -sT ~/.m2/repository ~root/.m2/repository
       - run: sudo .ci/run machine ${{ matrix.parts }}
+      - name: Make what root has written readable
+        if: ${{ !cancelled() }}
+        run: sudo chown -R "$USER" . ~/.m2
+      - uses: actions/upload-artifact@v6
+        if: ${{ !cancelled() }}
+        with:
+          name: reports-${{ strategy.job-index }}
+          include-hidden-files: true # those below .ci
+          if-no-files-found: ignore
+          retention-days: 14
+          path: |
+            **/target/surefire-reports
+            .ci/ordinary-service/target/runs
