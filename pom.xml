@@ -76,6 +76,8 @@
     <embedded-redis.groupId>org.signal</embedded-redis.groupId>
     <embedded-redis.version>0.9.1</embedded-redis.version>
     <redislock.argLine/>
+    <!-- Set by JaCoCo, in the profile "coverage". -->
+    <redislock.coverageAgent/>
     <!-- What Kotlin code may use of the JDK; and no compiler that stays behind when the build is over. -->
     <kotlin.compiler.jdkRelease>${maven.compiler.release}</kotlin.compiler.jdkRelease>
     <kotlin.compiler.jvmTarget>${maven.compiler.release}</kotlin.compiler.jvmTarget>
@@ -221,7 +223,7 @@
           <artifactId>maven-surefire-plugin</artifactId>
           <version>3.5.5</version>
           <configuration>
-            <argLine>${redislock.jit} ${redislock.argLine}</argLine>
+            <argLine>${redislock.jit} ${redislock.argLine} @{redislock.coverageAgent}</argLine>
             <excludedGroups>${redislock.excludedTests}</excludedGroups>
             <trimStackTrace>false</trimStackTrace>
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
@@ -642,6 +644,36 @@
       </build>
     </profile>
     <profile>
+      <!-- mvn -B -Pcoverage verify: each library module's target/site/jacoco shows what its own tests reach. -->
+      <id>coverage</id>
+      <modules>
+        <module>spring-boot-starter</module>
+      </modules>
+      <build>
+        <plugins>
+          <plugin>
+            <groupId>org.jacoco</groupId>
+            <artifactId>jacoco-maven-plugin</artifactId>
+            <version>0.8.16</version>
+            <configuration>
+              <propertyName>redislock.coverageAgent</propertyName>
+              <includes>
+                <include>io/redislock/**</include>
+              </includes>
+            </configuration>
+            <executions>
+              <execution>
+                <goals>
+                  <goal>prepare-agent</goal>
+                  <goal>report</goal>
+                </goals>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+    <profile>
       <!-- All tests, with all rounds of the race loops. Those tagged "slow" take seconds, "thorough" minutes. -->
       <id>thorough</id>
       <!-- Any profile of this file turns "everything" off. -->
@@ -688,6 +720,7 @@
       -->
       <id>redis-6</id>
       <properties>
+        <redislock.redis>embedded</redislock.redis>
         <redislock.redis.version>6.2.6-v5</redislock.redis.version>
         <embedded-redis.groupId>com.github.codemonstur</embedded-redis.groupId>
         <embedded-redis.version>1.4.3</embedded-redis.version>

@@ -19,10 +19,13 @@ class SimulationTest {
     @TempDir
     Path directory;
 
+    /** The runs on other versions of the libraries and of the JDK choose further seeds. */
     @Test
     void fixedSeedsBreakNoRule() throws Exception {
-        assertThat(simulate("seed=1", "seeds=150")).last().asString()
-                .startsWith("150 seeds").endsWith(" 0 rules broken");
+        int seeds = Integer.getInteger("redislock.seeds", 150);
+
+        assertThat(simulate("seed=" + Long.getLong("redislock.firstSeed", 1), "seeds=" + seeds)).last().asString()
+                .startsWith(seeds + " seeds").endsWith(" 0 rules broken");
     }
 
     @ParameterizedTest(name = "{1}")

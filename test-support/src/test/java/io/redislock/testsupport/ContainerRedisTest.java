@@ -10,14 +10,15 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.junit.jupiter.api.condition.EnabledIf;
 
 /** Where Docker is asked for, a machine without an engine must fail rather than skip. */
-@EnabledIfSystemProperty(
-        named = "redislock.redis",
-        matches = "docker",
-        disabledReason = "Needs a Docker engine; run with -Dredislock.redis=docker")
+@EnabledIf(value = "usesDocker", disabledReason = "Needs a Docker engine; run with -Dredislock.redis=docker")
 class ContainerRedisTest extends RedisServerContract {
+
+    static boolean usesDocker() {
+        return RedisChoice.ofThisJvm() == RedisChoice.DOCKER;
+    }
 
     @Override
     RedisServer start(String... config) {
