@@ -2,6 +2,7 @@ package io.redislock.reactor.topology;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.lettuce.core.RedisChannelHandler;
 import io.lettuce.core.RedisChannelWriter;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisConnectionStateListener;
@@ -18,6 +19,7 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.FaultProxy;
 import java.lang.reflect.Proxy;
+import java.net.SocketAddress;
 import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -66,6 +68,27 @@ class HiddenPartsTest {
         assertThat(log.with(WARNING)).as("for all connections together").hasSize(1);
         locks.close().block(Await.PATIENCE);
         assertThat(client.listeners).isEmpty();
+    }
+
+    @Test
+    void aReplacedPrimaryIsLeftDespiteListenersThatThrow() {
+        FaultProxy front = deployment.own(FaultProxy.to(sentinel(redis, 1)));
+        RedisClient client = RedisClient.create(RedisURI.Builder.sentinel(front.host(), front.port(), "main").build());
+        for (int count = 0; count < 100; count++) { // Lettuce calls them in any order, until one throws
+            client.addListener(new RedisConnectionStateListener() {
+
+                @Override
+                public void onRedisConnected(RedisChannelHandler<?, ?> connection, SocketAddress address) {
+                    throw new IllegalStateException("a bug of the application");
+                }
+            });
+        }
+        RedisLock held = locks(client).acquireOrFail("held").block(Await.PATIENCE);
+
+        front.leadTo(sentinel(deployment.own(EmbeddedRedis.start()), 2));
+        front.cut();
+
+        assertThat(held.lost().block(Await.PATIENCE)).isEqualTo(LockLoss.DELETED);
     }
 
     @Test

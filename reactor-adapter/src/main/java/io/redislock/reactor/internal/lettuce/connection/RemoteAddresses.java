@@ -21,8 +21,8 @@ final class RemoteAddresses implements RedisConnectionStateListener {
         addresses.put(connection, address);
     }
 
-    /** {@code null} while there is no connection, or it is down. */
-    synchronized @Nullable SocketAddress of(@Nullable StatefulConnection<?, ?> connection) {
-        return connection != null && connection.isOpen() ? addresses.get(connection) : null;
+    /** Where it last connected to; {@code null} if that was not reported. */
+    synchronized @Nullable SocketAddress of(StatefulConnection<?, ?> connection) {
+        return addresses.get(connection);
     }
 }

@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
 import io.lettuce.core.RedisURI;
+import io.lettuce.core.api.StatefulConnection;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.lettuce.connection.FailoverDetector.Step;
 import io.redislock.reactor.internal.time.Fallback;
@@ -83,8 +84,14 @@ final class SentinelWatch {
                 .take(CLOSE_TIMEOUT, Time.SYSTEM.timers());
     }
 
+    /** The socket can be out of reach, and a listener is skipped when one of the application's throws before it. */
     private @Nullable SocketAddress addressInUse() {
-        return addresses.of(server.connection());
+        StatefulConnection<?, ?> connection = server.connection();
+        if (connection == null || !connection.isOpen()) {
+            return null;
+        }
+        SocketAddress ofSocket = server.remoteAddress();
+        return ofSocket != null ? ofSocket : addresses.of(connection);
     }
 
     private Mono<?> poll(int index, SentinelConnection sentinel) {
