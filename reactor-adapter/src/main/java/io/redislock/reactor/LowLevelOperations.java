@@ -63,6 +63,7 @@ record LowLevelOperations(LockStore store, Time clock, Closing closing, Signals 
         @Override
         public Mono<Boolean> run() {
             return Mono.deferContextual(context -> reported(Call.WRITE, key, sent(context))
+                    .doOnNext(answer -> leases.valueChosen(key, value))
                     .map(answer -> taken(key, answer))
                     .onErrorMap(StoreFailure.class, failure -> {
                         failure.lateReply()
@@ -163,6 +164,7 @@ record LowLevelOperations(LockStore store, Time clock, Closing closing, Signals 
                 if (answer.reply() != OwnedReply.DONE) {
                     return Mono.just(false);
                 }
+                leases.valueChosen(key, value);
                 table.expirySet(key, value, ifDone);
                 changedHere(key, true);
                 return !RequiredReplicas.any(defaults) ? Mono.just(true) : replicaWait(key, value, left.get())

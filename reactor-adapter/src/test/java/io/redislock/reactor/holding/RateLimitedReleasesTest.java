@@ -36,13 +36,7 @@ class RateLimitedReleasesTest {
     @ParameterizedTest
     @ValueSource(ints = {100, 1_000})
     void steadyCallsSucceedSoonAfterABurstAndItsLocksAreReleased(int periodMillis) {
-        store.latency(Duration.ofMillis(1));
-        store.quota(() -> {
-            long present = virtual.time.now(TimeUnit.MILLISECONDS) / periodMillis;
-            used = present == period ? used + 1 : 1;
-            period = present;
-            return used <= 200 * periodMillis / 1_000;
-        });
+        allowTwoHundredASecond(periodMillis);
         calls(800, Duration.ZERO);
         calls(120, Duration.ofMillis(25));
         assertThat(failures).isGreaterThanOrEqualTo(600);
@@ -52,6 +46,30 @@ class RateLimitedReleasesTest {
         calls(1_200, Duration.ofMillis(25));
 
         assertThat(failures).isZero();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {100, 1_000})
+    void replayYieldsToCallsThatUseMostOfTheLimit(int periodMillis) {
+        allowTwoHundredASecond(periodMillis);
+        calls(1_250, Duration.ofMillis(12));
+        store.failOver();
+        calls(750, Duration.ofMillis(12)); // the first refusals show the limit, and leave clean-ups
+        failures = 0;
+
+        calls(1_000, Duration.ofMillis(12));
+
+        assertThat(failures).isZero();
+    }
+
+    @Test
+    void closingDoesNotWaitForTheTurnsOfReleasesThatWereAnsweredBefore() {
+        allowTwoHundredASecond(100);
+        calls(400, Duration.ZERO);
+        calls(480, Duration.ofMillis(25));
+
+        assertThat(virtual.locks.close().toFuture()).isCompleted();
+        assertNoKeyIsLeft();
     }
 
     @Test
@@ -114,6 +132,16 @@ class RateLimitedReleasesTest {
 
             assertThat(log.with("could not be released")).hasSize(2).last().asString().contains("39 more locks");
         }
+    }
+
+    private void allowTwoHundredASecond(int periodMillis) {
+        store.latency(Duration.ofMillis(1));
+        store.quota(() -> {
+            long present = virtual.time.now(TimeUnit.MILLISECONDS) / periodMillis;
+            used = present == period ? used + 1 : 1;
+            period = present;
+            return used <= 200 * periodMillis / 1_000;
+        });
     }
 
     private void calls(int count, Duration gap) {

@@ -87,7 +87,10 @@ public final class Leases {
         releases.replay(keysOnTheWire);
     }
 
-    /** A caller takes or extends a key by its value. If that was a released lease's, no replay may undo this. */
+    /**
+     * A caller takes or extends a key by its value. If that was a released lease's, no replay may undo this. To be
+     * called before the command, and again at its answer, because a release that was in flight is remembered by then.
+     */
     public void valueChosen(LockKey key, String value) {
         if (tokens.mayHaveMade(value)) {
             releases.forget(key, value);

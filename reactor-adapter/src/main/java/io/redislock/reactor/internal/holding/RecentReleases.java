@@ -64,7 +64,7 @@ final class RecentReleases {
             forgotten = true;
         }
 
-        private boolean isObsolete(long now) {
+        boolean isObsolete(long now) {
             return forgotten || now - expiredNanos >= 0;
         }
 

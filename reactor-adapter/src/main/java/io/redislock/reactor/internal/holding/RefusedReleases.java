@@ -6,6 +6,7 @@ import java.util.ArrayDeque;
 import java.util.EnumMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Queue;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -26,7 +27,7 @@ import org.jspecify.annotations.Nullable;
 final class RefusedReleases {
 
     /** Most urgent first. */
-    enum Urgency { HOLDER, ACQUIRED, MAYBE_ACQUIRED, ANSWERED_BEFORE }
+    enum Urgency { HOLDER, ACQUIRED, MAYBE_ACQUIRED, ANSWERED_BEFORE, REPLAY }
 
     /** A release that waits for its turn. */
     interface Waiting {
@@ -146,10 +147,16 @@ final class RefusedReleases {
             }
         }
 
+        /** Clean-ups must keep up with the calls that cause them. Replays would only take a busy service's quota. */
         private void callServed() {
-            if (++calls % CALLS_PER_TURN == 0) {
+            if (++calls % CALLS_PER_TURN == 0
+                    && mostUrgent().filter(queue -> queue.element().urgency() == Urgency.REPLAY).isEmpty()) {
                 giveTurn();
             }
+        }
+
+        private Optional<Queue<Waiting>> mostUrgent() {
+            return waiting.values().stream().filter(queue -> !queue.isEmpty()).findFirst();
         }
 
         private void tick() {
@@ -172,8 +179,7 @@ final class RefusedReleases {
         }
 
         private void giveTurn() {
-            Waiting next = waiting.values().stream().filter(queue -> !queue.isEmpty()).findFirst()
-                    .map(Queue::remove).orElse(null);
+            Waiting next = mostUrgent().map(Queue::remove).orElse(null);
             spareTurn = next == null;
             if (next != null) {
                 call(next);

@@ -172,6 +172,7 @@ public final class Releases {
                         }
                         sink.success();
                     });
+            again.replayOf = entry;
             again.done(); // most replays change nothing, so closing does not wait for them
             again.start();
         });
@@ -211,6 +212,7 @@ public final class Releases {
         private boolean earlierMayHaveRun;
         /** Where it waits for its turn, or has got it; {@code null} if it needs none. */
         private @Nullable Line line;
+        private RecentReleases.@Nullable Entry replayOf;
 
         private Release(Kind kind, OwnedKey owned, Duration keyLife, Duration leaveFor, ContextView context,
                 Consumer<Outcome> onOutcome) {
@@ -231,7 +233,11 @@ public final class Releases {
                 tryLater();
                 return;
             }
-            Line turns = line == null && urgency() == Urgency.ANSWERED_BEFORE ? refused.limitOf(serverOf(owned)) : line;
+            Line limit = kind == Kind.ONCE_MORE || kind == Kind.REPLAY ? refused.limitOf(serverOf(owned)) : null;
+            if (limit != null) {
+                done(); // closing does not wait seconds for the turn of a release that was answered before
+            }
+            Line turns = line == null ? limit : line;
             if (turns == null) {
                 send();
             } else {
@@ -244,7 +250,8 @@ public final class Releases {
             return switch (kind) {
                 case HOLDER -> Urgency.HOLDER;
                 case CLEAN_UP, CHOSEN_VALUE -> owned.copyMayFollow() ? Urgency.MAYBE_ACQUIRED : Urgency.ACQUIRED;
-                case ONCE_MORE, REPLAY -> Urgency.ANSWERED_BEFORE;
+                case ONCE_MORE -> Urgency.ANSWERED_BEFORE;
+                case REPLAY -> Urgency.REPLAY;
             };
         }
 
@@ -259,6 +266,10 @@ public final class Releases {
         }
 
         private void send() {
+            if (replayOf != null && replayOf.isObsolete(clock.nanoTime())) { // a caller may have reused the value
+                giveUp();
+                return;
+            }
             Duration timeout = owned.options().commandTimeout();
             StoreFailure unreachable = store.unreachable(owned.key(), timeout);
             if (unreachable != null) { // Lettuce would keep each command until it is connected again
