@@ -12,7 +12,6 @@ import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.work.Activity;
 import io.redislock.reactor.internal.work.WorkScope;
-import io.redislock.spring.boot.internal.coroutine.RunningCoroutines;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import org.reactivestreams.Subscription;
@@ -31,22 +30,48 @@ import reactor.util.context.ContextView;
 /**
  * One subscription to a transactional method under a lock. Holds the lock until the transaction has ended.
  *
- * <p>When the work is cancelled, the next holder must not start while this transaction can still write. But Spring
- * reports nothing after a cancel, so the cancel is never passed to it. Instead the method's <em>body</em> is cancelled
- * and made to fail. Spring then rolls back, or finishes the commit it has begun, and signals the end as usual.
+ * <p><b>The problem.</b> When the work is cancelled, the next holder must not start while this transaction can still
+ * write. But Spring signals nothing after a cancel, so nobody would know when its rollback is done. Waiting for
+ * {@code afterCompletion} would not do: Spring never calls it for a transaction that is cancelled while it begins, or
+ * while it is suspended by {@code REQUIRES_NEW}.
+ *
+ * <p><b>The design.</b> The cancel is never passed to Spring. This class stands on both sides of Spring's advice, and
+ * takes the cancel past it to the method. Spring sees a method that fails, rolls back, and signals the end as usual.
+ * If it has already begun to commit, it finishes that instead.
  *
  * <pre>
  *   caller --- around() --- Spring's begin, commit and rollback --- body() --- method
  *                 '---------------------- cancel ---------------------^
  * </pre>
  *
- * <p>Waiting for {@code afterCompletion} would not do: Spring never calls it for a transaction that is cancelled while
- * it begins, or while it is suspended by {@code REQUIRES_NEW}.
+ * <p><b>Terms.</b>
+ * <ul>
+ * <li>The <i>body</i> is the run of the method itself. After a cancel or a failure, it has <i>stopped</i> once it is
+ *     off the stack and its coroutines have ended.
+ * <li>A transactional call inside the body is a <i>child</i>, and this is its <i>parent</i>.
+ * <li>A call has <i>joined</i> if it runs in its caller's transaction, which it then does not end.
+ * <li>A transaction is <i>actual</i> if the database has begun one. Otherwise, as with {@code NOT_SUPPORTED}, each
+ *     statement commits by itself.
+ * <li><i>Synchronizations</i> are Spring's callbacks around a commit or rollback. Each transaction has its own set, so
+ *     the set also identifies the transaction.
+ * </ul>
  *
- * <p>No statement may follow the rollback, since it would commit by itself. So the body fails only when it has
- * {@linkplain #stopped stopped} and its <em>children</em>, the transactional calls inside it, have ended. A child that
- * has <em>joined</em> its parent's transaction ends nothing itself. {@link EndDeadline} limits the wait for a database
- * that does not answer.
+ * <p><b>The order of events.</b>
+ * <ol>
+ * <li>{@link #around} takes a hold, which defers the release of the lock, and subscribes to Spring's transaction.
+ * <li>Spring begins, and calls the method through {@link #body(Publisher, ContextView)}, which finds this object in the
+ *     Reactor context.
+ * <li>The body completes, fails or is cancelled. Spring is not told yet, because a statement that followed the rollback
+ *     would commit by itself. First a cancelled or failed body must have stopped, and cancelled children have ended.
+ * <li>Spring gets the body's own outcome or, after a cancel, the error {@link Cancelled}. See {@link #conclude}.
+ * <li>Spring commits or rolls back. At its last signal, {@link #end} gives up the hold.
+ * </ol>
+ *
+ * <p><b>A silent database.</b> {@link EndDeadline} waits one expiry of the lock for a rollback, and then calls
+ * {@link #abandon}. A commit is never abandoned, because it may still take effect.
+ *
+ * <p>As an {@link Activity}, this tells operators what the lock waits for, and tells a revocation whether the work was
+ * really stopped, so that the key may be deleted.
  */
 final class GuardedTransaction implements Activity {
 
@@ -59,22 +84,18 @@ final class GuardedTransaction implements Activity {
      */
     private static final Duration ROLLBACK_DELAY = Duration.ofMillis(50);
 
-    private final Sinks.Empty<Void> cancellation = Sinks.empty();
-    /** The body's subscribe call has returned, and with it the statements that it sent synchronously. */
-    private final Sinks.Empty<Void> subscribed = Sinks.empty();
-    private final RunningCoroutines coroutines = new RunningCoroutines();
+    private final TransactionBody body = new TransactionBody();
     private final Sinks.Empty<Void> ended = Sinks.empty();
     private final Set<GuardedTransaction> children = ConcurrentHashMap.newKeySet();
     private final Time time;
     private final FluxSink<Object> caller;
     private final @Nullable GuardedTransaction parent;
+    /** Those of the transaction that the caller is in; {@code null} outside any. */
     private final @Nullable Set<TransactionSynchronization> callerSynchronizations;
     private final Disposable hold;
     private final EndDeadline deadline;
     /** Written before a cancel is checked for, and read after a cancel is recorded, so one side sees the other. */
     private volatile Phase phase = Phase.BEGINNING;
-    private volatile boolean cancelled;
-    private volatile boolean bodyUnfinished;
     private volatile @Nullable Throwable bodyFailure;
     private volatile boolean autoCommits;
 
@@ -125,20 +146,20 @@ final class GuardedTransaction implements Activity {
         }
     }
 
+    /** Starts the deadline only if nothing can be committed any more. */
     private void cancel() {
-        cancelled = true;
-        cancellation.tryEmitEmpty();
+        body.cancel();
         if (phase == Phase.BEGINNING) {
             deadline.awaitRollback();
         } else if (phase == Phase.REVOCABLE) { // also while it waits for a nested transaction
-            stopped().subscribe(null, null, deadline::awaitRollback);
+            body.stopped().subscribe(null, null, deadline::awaitRollback);
         }
     }
 
     /** Without an actual transaction, a statement can take effect after the end. */
     @Override
     public boolean isStopped() {
-        return cancelled && !autoCommits;
+        return body.isCancelled() && !autoCommits;
     }
 
     @Override
@@ -153,7 +174,7 @@ final class GuardedTransaction implements Activity {
 
     private void end() {
         deadline.stop();
-        coroutines.close();
+        body.close();
         if (parent != null) {
             parent.children.remove(this);
         }
@@ -172,22 +193,23 @@ final class GuardedTransaction implements Activity {
     private void fail(Throwable failure) {
         if (parent != null && callerSynchronizations != null) {
             parent.fail(failure);
-        } else if (!cancelled) {
+        } else if (!body.isCancelled()) {
             cancel();
             caller.error(failure);
         }
     }
 
+    /** Runs the body, and keeps its last signal from Spring until the transaction can safely end. */
     private Flux<Object> failOnCancel(Publisher<Object> method, ContextView context) {
         Set<TransactionSynchronization> synchronizations = synchronizations(context);
         boolean joined = synchronizations == callerSynchronizations;
         boolean actual = synchronizations != null && context.get(TransactionContext.class).isActualTransactionActive();
         autoCommits = !actual;
         phase = actual ? Phase.REVOCABLE : Phase.IRREVOCABLE;
-        Mono<Object> outcome = Mono.defer(() -> cancelled || bodyFailure != null ? stopped() : Mono.empty())
+        Mono<Object> outcome = bodyStopped()
                 .then(childrenEnded())
                 .then(Mono.defer(() -> joined ? leave(actual) : conclude(context, actual)));
-        return runBody(method)
+        return body.run(method)
                 .onErrorResume(failure -> {
                     bodyFailure = failure;
                     return outcome.then(Mono.error(failure).hide()); // then() would throw a fatal one
@@ -195,41 +217,15 @@ final class GuardedTransaction implements Activity {
                 .concatWith(outcome);
     }
 
-    /** Mirrors the method, but completes on a cancel. After that, does not call the method at all. */
-    private Flux<Object> runBody(Publisher<Object> method) {
-        if (cancelled) {
-            subscribed.tryEmitEmpty();
-            return Flux.empty();
-        }
-        bodyUnfinished = true;
-        return signallingFatalErrors(method)
-                .doOnTerminate(() -> bodyUnfinished = cancelled)
-                .takeUntilOther(cancellation.asMono())
-                .contextWrite(coroutines::within);
-    }
-
-    /** Reactor throws these at the thread that began the transaction, so Spring would never roll back. */
-    private Flux<Object> signallingFatalErrors(Publisher<Object> method) {
-        return Flux.from(subscriber -> {
-            try {
-                method.subscribe(subscriber);
-            } catch (RuntimeException | Error fatal) {
-                subscriber.onError(fatal);
-            } finally {
-                subscribed.tryEmitEmpty();
-            }
-        });
-    }
-
-    /** For a method that was cancelled or has failed: completes when it is off the stack and its coroutines ended. */
-    private Mono<Void> stopped() {
-        return subscribed.asMono().then(coroutines.ended());
+    /** A body that has completed by itself is not waited for. */
+    private Mono<Void> bodyStopped() {
+        return Mono.defer(() -> body.isCancelled() || bodyFailure != null ? body.stopped() : Mono.empty());
     }
 
     /** Nested transactions share Spring's mutable context, so cancelled ones must unwind from the inside out. */
     private Mono<Void> childrenEnded() {
         return Mono.defer(() -> Mono.when(children.stream()
-                .filter(child -> cancelled || child.cancelled)
+                .filter(child -> body.isCancelled() || child.body.isCancelled())
                 .map(child -> child.ended.asMono())
                 .toList()));
     }
@@ -239,32 +235,52 @@ final class GuardedTransaction implements Activity {
         if (actual && bodyFailure != null) {
             deadline.awaitRollback();
         }
-        return cancelled ? Mono.error(new Cancelled()) : Mono.empty();
+        return body.isCancelled() ? Mono.error(new Cancelled()) : Mono.empty();
     }
 
-    /** Leaves the choice between commit and rollback to Spring, unless the caller has cancelled. */
+    /**
+     * Prepares the end of a transaction that this call has begun. Completes to let the body's own outcome through to
+     * Spring, or fails to force a rollback.
+     */
     private Mono<Object> conclude(ContextView context, boolean actual) {
         phase = Phase.IRREVOCABLE;
         Set<TransactionSynchronization> synchronizations = synchronizations(context);
         if (synchronizations == null) {
+            // Spring manages nothing here, so there is no commit to watch or prevent.
             return leave(false);
         }
-        if (!cancelled) {
-            if (actual) {
-                synchronizations.add(deadline);
-            }
-            return Mono.empty();
+        if (body.isCancelled()) {
+            // Nothing may be committed, whatever the method's rollback rules say.
+            synchronizations.add(new CommitVeto());
+            return forceRollback(context, actual);
         }
-        synchronizations.add(new CommitVeto());
+        // Spring chooses between commit and rollback, and its callbacks tell the deadline which it is.
+        if (actual) {
+            synchronizations.add(deadline);
+        }
+        return Mono.empty();
+    }
+
+    private Mono<Object> forceRollback(ContextView context, boolean actual) {
         if (actual) {
             deadline.awaitRollback();
         }
-        boolean readOnly = context.get(TransactionContext.class).isCurrentTransactionReadOnly();
-        // A suspended transaction that goes on needs its own connection back at once.
-        boolean callerResumes = callerSynchronizations != null && (parent == null || !parent.cancelled);
-        boolean mayStillWrite = bodyUnfinished && !readOnly;
-        return (mayStillWrite && !callerResumes ? time.pause(ROLLBACK_DELAY).then() : Mono.<Void>empty())
-                .then(Mono.error(new Cancelled()));
+        boolean delayed = mayStillWrite(context) && !callerResumes();
+        Mono<Void> delay = delayed ? time.pause(ROLLBACK_DELAY).then() : Mono.empty();
+        return delay.then(Mono.error(new Cancelled()));
+    }
+
+    /** Whether the cancel cut the body short, so that a write may be on its way on another thread. */
+    private boolean mayStillWrite(ContextView context) {
+        return body.isUnfinished() && !context.get(TransactionContext.class).isCurrentTransactionReadOnly();
+    }
+
+    /**
+     * Whether this call has suspended a transaction that goes on, and so needs its own connection back at once. For
+     * example, the caller has put a timeout on a {@code REQUIRES_NEW} method, and now runs its fallback.
+     */
+    private boolean callerResumes() {
+        return callerSynchronizations != null && (parent == null || !parent.body.isCancelled());
     }
 
     private static @Nullable Set<TransactionSynchronization> synchronizations(ContextView context) {
@@ -291,7 +307,7 @@ final class GuardedTransaction implements Activity {
                 }
             });
             // A Flow delivers its buffered elements before it ends.
-            cancellation.asMono().subscribe(null, null, this::requestUnbounded);
+            body.onCancel(this::requestUnbounded);
         }
 
         @Override
@@ -308,7 +324,7 @@ final class GuardedTransaction implements Activity {
         @Override
         protected void hookOnError(Throwable failure) {
             end();
-            if (!cancelled) {
+            if (!body.isCancelled()) {
                 caller.error(failure);
             } else if (!(failure instanceof Cancelled)) {
                 LOG.warn("A transaction under a lock failed after it was cancelled", failure);
