@@ -2,7 +2,7 @@ package io.redislock.spring.boot.internal.locked;
 
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.internal.advice.Proxies;
-import io.redislock.spring.boot.internal.transaction.GuardedTransactionInterceptor;
+import io.redislock.spring.boot.internal.transaction.TransactionAdvice;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.springframework.aop.Advisor;
@@ -42,7 +42,7 @@ public record ChainInstaller(int order) implements SmartInstantiationAwareBeanPo
 
     private void install(AdvisedSupport proxy, String beanName) {
         for (Advisor advisor : proxy.getAdvisors()) {
-            boolean transactional = GuardedTransactionInterceptor.isNeededFor(advisor);
+            boolean transactional = TransactionAdvice.isIn(advisor);
             if (!proxy.isFrozen() && (transactional || advisor instanceof LockedMethods)) {
                 proxy.setAdvisorChainFactory(new LockedChains(proxy.getAdvisorChainFactory()));
                 proxy.replaceAdvisor(advisor, advisor); // drops the cached chains

@@ -12,6 +12,7 @@ import io.redislock.spring.boot.internal.advice.Proxies;
 import io.redislock.spring.boot.internal.advice.RepeatableInvocation;
 import io.redislock.spring.boot.internal.advice.Tether;
 import io.redislock.spring.boot.internal.transaction.GuardedTransactionInterceptor;
+import io.redislock.spring.boot.internal.transaction.TransactionAdvice;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
@@ -33,7 +34,7 @@ record LockedChains(AdvisorChainFactory original) implements AdvisorChainFactory
     public List<Object> getInterceptorsAndDynamicInterceptionAdvice(
             Advised proxy, Method method, @Nullable Class<?> targetClass) {
         List<Object> advice = new ArrayList<>(original.getInterceptorsAndDynamicInterceptionAdvice(
-                GuardedTransactionInterceptor.guarded(proxy), method, targetClass));
+                TransactionAdvice.guarded(proxy), method, targetClass));
         int lock = indexOfLock(advice);
         if (lock < 0) {
             return advice;

@@ -8,22 +8,13 @@ import io.redislock.spring.boot.internal.coroutine.ConditionalFlow;
 import io.redislock.spring.boot.internal.coroutine.CoroutineAdvice;
 import java.lang.reflect.AccessibleObject;
 import java.lang.reflect.Method;
-import java.util.Arrays;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
-import org.springframework.aop.Advisor;
-import org.springframework.aop.Pointcut;
-import org.springframework.aop.PointcutAdvisor;
 import org.springframework.aop.ProxyMethodInvocation;
-import org.springframework.aop.framework.Advised;
-import org.springframework.aop.framework.AdvisedSupport;
-import org.springframework.aop.support.DefaultPointcutAdvisor;
 import org.springframework.core.KotlinDetector;
-import org.springframework.transaction.interceptor.TransactionInterceptor;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
-import org.springframework.util.ClassUtils;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
@@ -34,35 +25,6 @@ import reactor.util.context.ContextView;
  */
 public record GuardedTransactionInterceptor(MethodInterceptor transactions, Runnable onBlocking)
         implements MethodInterceptor {
-
-    private static final boolean PRESENT = ClassUtils.isPresent(
-            "org.springframework.transaction.interceptor.TransactionInterceptor",
-            GuardedTransactionInterceptor.class.getClassLoader());
-
-    public static boolean isNeededFor(Advisor advisor) {
-        return PRESENT && advisor.getAdvice() instanceof TransactionInterceptor;
-    }
-
-    /**
-     * A copy to build a chain from, in which each transaction advice is guarded. The finished chain would not do,
-     * because it hides advice whose pointcut depends on the arguments.
-     */
-    public static Advised guarded(Advised proxy) {
-        AdvisedSupport copy = new AdvisedSupport();
-        copy.setTargetSource(proxy.getTargetSource());
-        copy.setPreFiltered(proxy.isPreFiltered());
-        copy.addAdvisors(Arrays.stream(proxy.getAdvisors()).map(GuardedTransactionInterceptor::guarded).toList());
-        return copy;
-    }
-
-    private static Advisor guarded(Advisor advisor) {
-        if (!isNeededFor(advisor)) {
-            return advisor;
-        }
-        Pointcut methods = advisor instanceof PointcutAdvisor some ? some.getPointcut() : Pointcut.TRUE;
-        return new DefaultPointcutAdvisor(methods,
-                new GuardedTransactionInterceptor((MethodInterceptor) advisor.getAdvice(), () -> { }));
-    }
 
     /** A copy that reports each call of a reactive method whose transaction is bound to a thread. */
     public GuardedTransactionInterceptor whenBlocking(Runnable report) {
