@@ -12,7 +12,6 @@ import io.redislock.spring.boot.internal.advice.Proxies;
 import io.redislock.spring.boot.internal.locked.WrittenLocks.Refusal;
 import org.springframework.aop.framework.AdvisedSupport;
 import org.springframework.aop.target.AbstractBeanFactoryBasedTargetSource;
-import org.springframework.util.ClassUtils;
 
 /**
  * A bean as its callers get it. Tells from the advice chains of its proxies whether a call would be locked.
@@ -73,29 +72,5 @@ record ExposedBean(List<Object> layers) {
                 && (Modifier.isPublic(modifiers) || Modifier.isProtected(modifiers)
                         || declaring.getClassLoader() == subclass.getClassLoader()
                                 && declaring.getPackageName().equals(subclass.getPackageName()));
-    }
-
-    /** Recognizes the mocks and spies of Mockito and MockK, without depending on them. */
-    boolean isMock() {
-        return layers.stream().anyMatch(layer -> isOfMockito(layer) || isOfMockK(layer));
-    }
-
-    private static boolean isOfMockito(Object bean) {
-        try {
-            Method details = ClassUtils.forName("org.mockito.Mockito", null).getMethod("mockingDetails", Object.class);
-            return (Boolean) details.getReturnType().getMethod("isMock").invoke(details.invoke(null, bean));
-        } catch (ReflectiveOperationException absent) {
-            return false;
-        }
-    }
-
-    private static boolean isOfMockK(Object bean) {
-        try {
-            Method isMock = ClassUtils.forName("io.mockk.MockKKt", null).getMethod("isMockKMock", Object.class,
-                    boolean.class, boolean.class, boolean.class, boolean.class, boolean.class);
-            return (Boolean) isMock.invoke(null, bean, true, true, false, false, false); // a mock or a spy
-        } catch (ReflectiveOperationException absent) {
-            return false;
-        }
     }
 }

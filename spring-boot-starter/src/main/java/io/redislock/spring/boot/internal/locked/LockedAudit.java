@@ -42,8 +42,6 @@ public final class LockedAudit implements SmartInstantiationAwareBeanPostProcess
     public static final String BEAN_NAME = "redisLockAudit";
     /** The name of a bean that exists if the auto-configuration of the locks is excluded. */
     public static final String EXCLUDED = "redisLockAutoConfigurationExcluded";
-    private static final String TEST_OVERRIDES =
-            "org.springframework.test.context.bean.override.internalBeanOverrideRegistry";
 
     private final WrittenLocks written = new WrittenLocks();
     /** Beans in creation that have locked methods, in case a post-processor hides them in a wrapper. */
@@ -191,8 +189,7 @@ public final class LockedAudit implements SmartInstantiationAwareBeanPostProcess
     /** A wrapper that has hidden a bean since it passed is taken to call the proxy that it was given. */
     private void auditFinished(String name, Object bean) {
         Passed before = passed.get(name);
-        // @TestBean leaves no mark on its fake, which it registers ready-made beside the bean's definition.
-        if (before == null ? !(beans.containsLocalBean(TEST_OVERRIDES) && beans.containsBeanDefinition(name))
+        if (before == null ? !Mocks.mayBeFake(beans, name)
                 : new ExposedBean(Proxies.layers(bean)).target() == before.bean().target()) {
             audit(name, bean, null);
         }
@@ -250,7 +247,7 @@ public final class LockedAudit implements SmartInstantiationAwareBeanPostProcess
 
     /** Asks last, because asking starts the mocking library. */
     private static void refuseUnlessMock(String name, ExposedBean bean, Refusal refusal) {
-        if (!bean.isMock()) {
+        if (bean.layers().stream().noneMatch(Mocks::isMock)) {
             throw new LocksNotStartedException("@Locked on " + refusal.place() + " cannot work in the bean '" + name
                     + "': " + refusal.cause() + ".", refusal.remedy(), null);
         }
