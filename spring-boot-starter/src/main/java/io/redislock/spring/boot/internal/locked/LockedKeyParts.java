@@ -18,7 +18,6 @@ import java.util.stream.Stream;
 
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
-import org.springframework.core.KotlinDetector;
 import org.springframework.core.convert.TypeDescriptor;
 import org.springframework.expression.TypeConverter;
 import org.springframework.expression.spel.support.StandardTypeConverter;
@@ -131,20 +130,16 @@ final class LockedKeyParts implements TypeConverter {
                 .filter(type -> key.contains(type.getName() + "@") && inherits(type, "toString")).toList();
     }
 
-    /**
-     * The properties of Kotlin value classes whose instance has put other text in a key than its underlying value
-     * would. Kotlin passes that value where it can, and a box elsewhere, as in a collection. So one id can be {@code 7}
-     * in the key of one method and {@code AccountId(v=7)} in that of another.
-     */
+    /** The property of each {@link BoxedValue} that has put other text in a key than its underlying value would. */
     List<Field> boxed(List<String> keys) {
-        // An explicit toString() passes no converter, but the generated one has parentheses.
-        if (!String.join("", keys).contains("(") && !anyConverted(KotlinDetector::isInlineClass)) {
+        // An explicit toString() passes no converter, so the keys are asked too.
+        if (!BoxedValue.mayBeIn(keys) && !anyConverted(BoxedValue::isBox)) {
             return List.of();
         }
-        return reachable().filter(value -> KotlinDetector.isInlineClass(value.getClass()))
-                .filter(box -> keys.stream().anyMatch(key -> key.contains(box.toString())))
-                .flatMap(box -> Stream.of(box.getClass().getDeclaredFields()).filter(LockedKeyParts::isReadable)
-                        .filter(field -> !box.toString().equals(String.valueOf(ReflectionUtils.getField(field, box)))))
+        return reachable().filter(value -> BoxedValue.isBox(value.getClass()))
+                .map(BoxedValue::new)
+                .filter(box -> box.isIn(keys))
+                .flatMap(BoxedValue::propertiesWithOtherText)
                 .toList();
     }
 
