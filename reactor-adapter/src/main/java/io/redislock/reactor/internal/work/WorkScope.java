@@ -35,8 +35,24 @@ import reactor.util.context.ContextView;
  *   the lock               held ------------------------------------------------------ released
  * </pre>
  *
- * <p><b>The order of calls.</b> The owner is the operator that runs the work, and the engine is what grants leases. The
- * owner reaches it only through the public API and any decorators, so the engine finds the scope in the context too.
+ * <p><b>Terms.</b>
+ * <ul>
+ * <li>The <i>owner</i> is the operator that runs the work, and the <i>engine</i> is what grants leases.
+ * <li>A scope is <i>running</i> from {@link #begin} until its count reaches zero. Then it has <i>ended</i>.
+ * <li>A <i>hold</i> adds one to the count until it is disposed. It defers the release, but cannot prevent a loss.
+ * <li>An {@link Activity} is a part of the work that signals its end even after a cancel: a blocking function, a
+ *     coroutine or a transaction.
+ * <li>A {@link Grant} is the engine's lease on one key. The {@link Guard} is the lock as the owner got it, which may
+ *     stand for a decorator's handle or for several grants.
+ * <li>A <i>term</i> is the work of an elected leader, which is not expected to end by itself.
+ * </ul>
+ *
+ * <p><b>Between owner and engine.</b> The owner reaches the engine only through the public API and any decorators. So
+ * the engine finds the scope in the context too, and the scope carries what the two tell each other. The engine learns
+ * whether work is running and whether it is a term. The work learns which timers and scheduler to use, the expiry of
+ * its lease, and whether the locks are closing.
+ *
+ * <p><b>The order of calls.</b>
  * <ol>
  * <li>The owner creates the scope, and asks for the lock in the context from {@link #acquiring}. A candidate for leader
  *     calls {@link #markTerm} before it asks.
@@ -48,8 +64,19 @@ import reactor.util.context.ContextView;
  * </ol>
  *
  * <p><b>Nesting.</b> A call made by running work has that work as its outer scope. It does not count there until it
- * takes a hold or calls {@link #holdEnclosing}. From then on, the outer locks are kept until it has ended. Monitors are
- * taken from an inner scope to an outer one, and no foreign code runs under them.
+ * takes a hold or calls {@link #holdEnclosing}. From then on, the outer locks are kept until it has ended. The chain of
+ * scopes also tells a nested call which leases its callers have on a key ({@link #grantsOf}), and when one of their
+ * locks is lost ({@link #enclosingLosses}).
+ *
+ * <p><b>Revocation.</b> The key of a revoked lock may be deleted only if its work is known to have stopped. So
+ * {@link #hold(Activity)} lists the activity in this scope and all outer ones, and the superclass tells from that list
+ * whether the revocation stopped one.
+ *
+ * <p><b>After the end.</b> A context can outlive the work, so an ended scope drops its lock and its leases. A hold that
+ * comes too late goes to the nearest outer scope that still runs, and does nothing if there is none.
+ *
+ * <p><b>Threads.</b> Any thread may take or end a hold. The scope's monitor guards the count. Monitors are taken from
+ * an inner scope to an outer one, and no foreign code runs under them, not even the release.
  */
 public final class WorkScope extends RevocableWork {
 
