@@ -1,12 +1,9 @@
 package io.redislock.test;
 
-import io.redislock.LocalHold;
-import io.redislock.LockInfo;
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
-import io.redislock.Outage;
 import io.redislock.internal.lease.LeaseClock;
-import io.redislock.reactor.LocksInUse;
+import io.redislock.reactor.ForwardingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.store.LockStore;
@@ -14,9 +11,7 @@ import io.redislock.test.internal.InMemoryLockStore;
 import io.redislock.test.internal.ReactorClock;
 import java.lang.reflect.Constructor;
 import java.time.Duration;
-import java.util.List;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.function.Function;
 import reactor.core.publisher.Mono;
 
@@ -36,12 +31,11 @@ import reactor.core.publisher.Mono;
  * otherwise. One instance can be used in both. But no lock should be held or waited for when virtual time begins or
  * ends: Reactor drops all timers then, so the lock would not be renewed, and the caller not woken.
  */
-public final class InMemoryLocks implements ReactiveRedisLocks {
+public final class InMemoryLocks extends ForwardingLocks {
 
     private static final String ANOTHER_PROCESS = "another process";
 
     private final InMemoryLockStore store;
-    private final ReactiveRedisLocks locks;
 
     /** Locks with the default options. */
     public InMemoryLocks() {
@@ -50,9 +44,16 @@ public final class InMemoryLocks implements ReactiveRedisLocks {
 
     /** @param defaults the options of calls without options of their own */
     public InMemoryLocks(LockOptions defaults) {
-        LeaseClock clock = new ReactorClock();
-        this.store = new InMemoryLockStore(clock);
-        this.locks = on(store, clock, Objects.requireNonNull(defaults, "defaults"));
+        this(new ReactorClock(), defaults);
+    }
+
+    private InMemoryLocks(LeaseClock clock, LockOptions defaults) {
+        this(new InMemoryLockStore(clock), clock, defaults);
+    }
+
+    private InMemoryLocks(InMemoryLockStore store, LeaseClock clock, LockOptions defaults) {
+        super(on(store, clock, Objects.requireNonNull(defaults, "defaults")));
+        this.store = store;
         store.watching(true);
     }
 
@@ -135,81 +136,9 @@ public final class InMemoryLocks implements ReactiveRedisLocks {
         makeAvailable();
     }
 
-    // ---- the locks, which have the other methods by default ---------------------------------------------------------
-
-    @Override
-    public Mono<Boolean> take(String key, String value, Duration expiry) {
-        return locks.take(key, value, expiry);
-    }
-
-    @Override
-    public Mono<Boolean> release(String key, String value) {
-        return locks.release(key, value);
-    }
-
-    @Override
-    public Mono<Boolean> extend(String key, String value, Duration expiry) {
-        return locks.extend(key, value, expiry);
-    }
-
-    @Override
-    public Mono<String> query(String key) {
-        return locks.query(key);
-    }
-
-    @Override
-    public LockOptions defaults() {
-        return locks.defaults();
-    }
-
-    @Override
-    public Mono<RedisLock> acquire(String key, LockOptions options) {
-        return locks.acquire(key, options);
-    }
-
-    @Override
-    public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
-        return locks.acquireOrFail(key, options);
-    }
-
     @Override
     public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
             Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
-        return locks.singleFlight(key, options, lookup, compute);
-    }
-
-    @Override
-    public Mono<LockInfo> inspect(String key) {
-        return locks.inspect(key);
-    }
-
-    @Override
-    public Mono<Boolean> revoke(String key) {
-        return locks.revoke(key);
-    }
-
-    @Override
-    public List<LocalHold> holds() {
-        return locks.holds();
-    }
-
-    @Override
-    public Optional<Outage> lastOutage() {
-        return locks.lastOutage();
-    }
-
-    @Override
-    public String notifications() {
-        return locks.notifications();
-    }
-
-    @Override
-    public LocksInUse inUse() {
-        return locks.inUse();
-    }
-
-    @Override
-    public Mono<Void> close() {
-        return locks.close();
+        return delegate().singleFlight(key, options, lookup, compute);
     }
 }

@@ -1,19 +1,13 @@
 package io.redislock.reactor.micrometer;
 
 import io.micrometer.observation.ObservationRegistry;
-import io.redislock.LocalHold;
-import io.redislock.LockInfo;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
-import io.redislock.Outage;
-import io.redislock.reactor.LocksInUse;
+import io.redislock.reactor.ForwardingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.flight.SingleFlight;
-import java.time.Duration;
-import java.util.List;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.function.Function;
 import reactor.core.publisher.Mono;
 
@@ -39,9 +33,8 @@ import reactor.core.publisher.Mono;
  * thread. The work of {@code withLock} finds the lease in its own context, so what it does is shown below the lease.
  * Commands that are sent by hand are not observed.
  */
-public final class ObservedLocks implements ReactiveRedisLocks {
+public final class ObservedLocks extends ForwardingLocks {
 
-    private final ReactiveRedisLocks locks;
     private final ObservationRegistry registry;
 
     /**
@@ -49,18 +42,18 @@ public final class ObservedLocks implements ReactiveRedisLocks {
      * @param registry where observations are made
      */
     public ObservedLocks(ReactiveRedisLocks locks, ObservationRegistry registry) {
-        this.locks = Objects.requireNonNull(locks, "locks");
+        super(locks);
         this.registry = Objects.requireNonNull(registry, "registry");
     }
 
     @Override
     public Mono<RedisLock> acquire(String key, LockOptions options) {
-        return observed(key, options, locks.acquire(key, options));
+        return observed(key, options, delegate().acquire(key, options));
     }
 
     @Override
     public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
-        return observed(key, options, locks.acquireOrFail(key, options));
+        return observed(key, options, delegate().acquireOrFail(key, options));
     }
 
     /** No operator here may drop the lock, or fail while it has it. */
@@ -83,69 +76,9 @@ public final class ObservedLocks implements ReactiveRedisLocks {
     }
 
     @Override
-    public Mono<Boolean> take(String key, String value, Duration expiry) {
-        return locks.take(key, value, expiry);
-    }
-
-    @Override
-    public Mono<Boolean> release(String key, String value) {
-        return locks.release(key, value);
-    }
-
-    @Override
-    public Mono<Boolean> extend(String key, String value, Duration expiry) {
-        return locks.extend(key, value, expiry);
-    }
-
-    @Override
-    public Mono<String> query(String key) {
-        return locks.query(key);
-    }
-
-    @Override
-    public LockOptions defaults() {
-        return locks.defaults();
-    }
-
-    @Override
-    public Optional<Outage> lastOutage() {
-        return locks.lastOutage();
-    }
-
-    @Override
-    public String notifications() {
-        return locks.notifications();
-    }
-
-    @Override
     public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
             Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
-        return SingleFlight.wrapped(locks.singleFlight(key, options, lookup, compute),
+        return SingleFlight.wrapped(delegate().singleFlight(key, options, lookup, compute),
                 acquisition -> observed(key, options, acquisition), context -> context);
-    }
-
-    @Override
-    public Mono<LockInfo> inspect(String key) {
-        return locks.inspect(key);
-    }
-
-    @Override
-    public Mono<Boolean> revoke(String key) {
-        return locks.revoke(key);
-    }
-
-    @Override
-    public List<LocalHold> holds() {
-        return locks.holds();
-    }
-
-    @Override
-    public LocksInUse inUse() {
-        return locks.inUse();
-    }
-
-    @Override
-    public Mono<Void> close() {
-        return locks.close();
     }
 }

@@ -2,6 +2,7 @@ package io.redislock.spring.boot;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.redislock.reactor.ForwardingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.micrometer.ObservedLocks;
 import io.redislock.spring.boot.internal.connection.SpringRedisLocks;
@@ -28,6 +29,13 @@ class WrappersTest {
     void wrapperReplacesThemToo(Class<?> wrapper) throws ClassNotFoundException {
         assertThat(replacedBy(wrapper))
                 .containsAll(replacedBy(Class.forName("io.redislock.reactor.DefaultReactiveRedisLocks")));
+    }
+
+    @Test
+    void forwardingLocksReplaceThemAllButSingleFlight() throws ClassNotFoundException {
+        assertThat(replacedBy(Class.forName("io.redislock.reactor.DefaultReactiveRedisLocks")))
+                .filteredOn(method -> !method.equals("singleFlight/4"))
+                .containsExactlyElementsOf(replacedBy(ForwardingLocks.class));
     }
 
     private static List<String> replacedBy(Class<?> type) {

@@ -1,0 +1,121 @@
+package io.redislock.reactor;
+
+import io.redislock.LocalHold;
+import io.redislock.LockInfo;
+import io.redislock.LockOptions;
+import io.redislock.Outage;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.function.Function;
+import reactor.core.publisher.Mono;
+
+/**
+ * A base for decorators: locks that forward to other locks, so that a subclass overrides only what it changes. A
+ * forwarded call emits, is empty, fails and is cancelled exactly as the delegate's is. Closing closes the delegate.
+ *
+ * <p><b>Acquiring.</b> To see or change every acquisition of a handle, override both
+ * {@link #acquire(String, LockOptions)} and {@link #acquireOrFail(String, LockOptions)}; neither calls the other. Their
+ * shorter forms and the calls that run work, such as {@code withLock}, {@code withLocks}, {@code whileLeader} and
+ * {@code singleFlight}, are not forwarded. They keep their default bodies, which acquire through those two methods, so
+ * that none bypasses an override. An override must pass the subscriber's context on, and must not drop an emitted lock.
+ *
+ * <p><b>Keys.</b> A subclass that changes keys must do so in {@link #take}, {@link #release}, {@link #extend},
+ * {@link #query}, {@link #inspect} and {@link #revoke} too.
+ *
+ * <p><b>Shared flights.</b> By default, each caller of {@code singleFlight} that misses takes the lock in turn, and
+ * looks the value up again. To let callers share one flight, override
+ * {@link #singleFlight(String, LockOptions, Mono, Function)} and call that of the {@link #delegate()}. Such a flight
+ * does not acquire through this object, so make the same changes to its key and options. If a tenant is missing from
+ * that key, tenants get each other's values.
+ */
+public abstract class ForwardingLocks implements ReactiveRedisLocks {
+
+    private final ReactiveRedisLocks delegate;
+
+    /**
+     * Creates a decorator of the given locks.
+     *
+     * @param locks the delegate, which is closed with this object
+     * @throws NullPointerException when it is null
+     */
+    protected ForwardingLocks(ReactiveRedisLocks locks) {
+        this.delegate = Objects.requireNonNull(locks, "locks");
+    }
+
+    /** {@return the locks that calls are forwarded to} */
+    protected final ReactiveRedisLocks delegate() {
+        return delegate;
+    }
+
+    @Override
+    public Mono<Boolean> take(String key, String value, Duration expiry) {
+        return delegate.take(key, value, expiry);
+    }
+
+    @Override
+    public Mono<Boolean> release(String key, String value) {
+        return delegate.release(key, value);
+    }
+
+    @Override
+    public Mono<Boolean> extend(String key, String value, Duration expiry) {
+        return delegate.extend(key, value, expiry);
+    }
+
+    @Override
+    public Mono<String> query(String key) {
+        return delegate.query(key);
+    }
+
+    @Override
+    public LockOptions defaults() {
+        return delegate.defaults();
+    }
+
+    @Override
+    public Mono<RedisLock> acquire(String key, LockOptions options) {
+        return delegate.acquire(key, options);
+    }
+
+    @Override
+    public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
+        return delegate.acquireOrFail(key, options);
+    }
+
+    @Override
+    public Mono<LockInfo> inspect(String key) {
+        return delegate.inspect(key);
+    }
+
+    @Override
+    public Mono<Boolean> revoke(String key) {
+        return delegate.revoke(key);
+    }
+
+    @Override
+    public List<LocalHold> holds() {
+        return delegate.holds();
+    }
+
+    @Override
+    public Optional<Outage> lastOutage() {
+        return delegate.lastOutage();
+    }
+
+    @Override
+    public String notifications() {
+        return delegate.notifications();
+    }
+
+    @Override
+    public LocksInUse inUse() {
+        return delegate.inUse();
+    }
+
+    @Override
+    public Mono<Void> close() {
+        return delegate.close();
+    }
+}
