@@ -8,8 +8,10 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisNode;
 import io.redislock.testsupport.ReplicatedRedis;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -32,6 +34,7 @@ import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.cache.Cache;
 import org.springframework.cache.concurrent.ConcurrentMapCache;
 import org.springframework.core.NestedExceptionUtils;
+import org.springframework.data.redis.connection.DefaultStringRedisConnection;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.transaction.support.TransactionSynchronizationUtils;
 
@@ -77,7 +80,8 @@ class CachesBesidePlainSpringTest {
     @BeforeAll
     static void start() {
         redis = ReplicatedRedis.start(1, "user tracked on >tracked ~* &* +@all",
-                "user untracked on >untracked ~* &* +@all -client|tracking");
+                "user untracked on >untracked ~* &* +@all -client|tracking",
+                "user polling on >polling ~* resetchannels +@all -client|tracking");
         primary = redis.primary();
         replica = redis.nodes().stream().filter(node -> node != primary).findFirst().orElseThrow();
         replica.cutOffFromServers(true);
@@ -138,7 +142,7 @@ class CachesBesidePlainSpringTest {
 
     /** An in-process cache blocks these changes during a load, and is not wrapped anyway. */
     static Stream<Arguments> changes() {
-        return Stream.of(Kind.values()).filter(kind -> kind != Kind.IN_PROCESS).flatMap(kind ->
+        return Stream.of(Kind.values()).filter(kind -> kind != Kind.IN_PROCESS && kind != Kind.FOREIGN).flatMap(kind ->
                 Stream.of(Change.values()).flatMap(change ->
                         Stream.of(Arguments.of(kind, change, true), Arguments.of(kind, change, false))));
     }
@@ -164,6 +168,56 @@ class CachesBesidePlainSpringTest {
                 reachesTheLoad ? seen("new", "old", "new", "new") : seen(elsewhere, "old", "old", elsewhere), scenario);
 
         assertNoLossIsReported(Logged.all(output).substring(logged));
+    }
+
+    /** The third difference. A holder that polls learns of the eviction only after it has stored. */
+    @Test
+    void foreignCacheGivesAnOutdatedValueToACallerThatWaited() {
+        Consumer<Run> scenario = run -> {
+            String owner = run.load().lockOwner();
+            run.changeRow();
+            run.cache(false).evict(run.key);
+            run.awaitChange(Change.EVICT, owner).read(true);
+            run.pair.here.awaitLookups(Kind.FOREIGN);
+            run.finishLoads();
+        };
+        Pair polling = pair("polling", ON, "redislock.single-flight-expiry=5m");
+
+        assertSeen(List.of(plain), Kind.FOREIGN, seen("new", "old", "new"), scenario);
+        assertSeen(List.of(polling), Kind.FOREIGN, seen("old", "old", "old"), scenario);
+    }
+
+    /** The fourth difference. While writes are paused, Redis answers lookups but no lock command. */
+    @Test
+    void unansweredLockCommandDelaysALoadBeyondTheWait() {
+        Pair hurried = pair("tracked", ON, "redislock.single-flight-expiry=5m", "redislock.single-flight-wait=100ms");
+        assertAlike(List.of(hurried), Kind.PLAIN, seen("old", "old"), run -> {
+            client("PAUSE", "60000", "WRITE");
+            try {
+                run.read(true);
+                boolean isPlain = run.pair == plain;
+                assertThat(Await.within(isPlain ? PATIENCE : Duration.ofMillis(500), () -> !run.loaders.isEmpty()))
+                        .as("the load begins").isEqualTo(isPlain);
+            } finally {
+                client("UNPAUSE");
+            }
+            run.oldRow.complete("old");
+        });
+    }
+
+    /** Redis tracks a key from a read until it changes, which for the lock of an unused entry is never. */
+    @Test
+    void evictionsDoNotFillTheTrackingTable() {
+        CachingInstance tracked = singleFlight.get(0).here;
+        tracked.locks().query("first").block(PATIENCE);
+        long before = trackedKeys();
+
+        for (int entry = 0; entry < 100; entry++) {
+            tracked.cache(Kind.PLAIN).evict("unused" + entry);
+        }
+        tracked.locks().query("last").block(PATIENCE); // answered after the evictions' own queries
+
+        Await.until("only the last key is tracked", () -> trackedKeys() <= before + 1);
     }
 
     @ParameterizedTest
@@ -204,7 +258,7 @@ class CachesBesidePlainSpringTest {
     }
 
     @ParameterizedTest
-    @EnumSource(mode = Mode.MATCH_NONE, names = {".*SUBCLASS", "IN_PROCESS"})
+    @EnumSource(mode = Mode.MATCH_NONE, names = {".*SUBCLASS", "FOREIGN", "IN_PROCESS"})
     void tenantsGetTheirOwnValuesAndFailures(Kind kind) {
         for (var tenant : List.of(CachingInstance.TENANT_IN_PREFIX, CachingInstance.TENANT_IN_SERIALIZER)) {
             for (Pair pair : List.of(plain, singleFlight.get(0), singleFlight.get(1))) {
@@ -247,7 +301,7 @@ class CachesBesidePlainSpringTest {
         int logged = Logged.all(output).length();
         Pair pair = new Pair("wildcard and named", instance("tracked", ON), instance("tracked", ON + ",reports"));
 
-        for (Kind kind : Kind.values()) {
+        for (Kind kind : EnumSet.complementOf(EnumSet.of(Kind.FOREIGN))) {
             assertSeen(List.of(pair), kind, seen("old", "old", "old"), run -> run.readOnBoth().oldRow.complete("old"));
         }
 
@@ -305,6 +359,15 @@ class CachesBesidePlainSpringTest {
             assertThat(run.seen()).as(pair.name).isEqualTo(expected);
             assertThat(run.loaders).as("the callers whose loaders ran").doesNotHaveDuplicates();
         }
+    }
+
+    private static void client(String... arguments) {
+        plain.there.onRedis(connection -> new DefaultStringRedisConnection(connection).execute("CLIENT", arguments));
+    }
+
+    private static long trackedKeys() {
+        return Long.parseLong(plain.there.onRedis(connection -> connection.serverCommands().info("stats"))
+                .getProperty("tracking_total_keys"));
     }
 
     private static Seen seen(String kept, String... results) {

@@ -12,7 +12,9 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.RedisServer;
 import java.time.Duration;
 import java.util.List;
+import java.util.function.Function;
 import java.util.function.Supplier;
+import org.aopalliance.intercept.MethodInterceptor;
 import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.boot.test.util.TestPropertyValues;
 import org.springframework.cache.Cache;
@@ -27,6 +29,7 @@ import org.springframework.data.redis.cache.RedisCache;
 import org.springframework.data.redis.cache.RedisCacheConfiguration;
 import org.springframework.data.redis.cache.RedisCacheManager;
 import org.springframework.data.redis.cache.RedisCacheWriter;
+import org.springframework.data.redis.connection.RedisConnection;
 import org.springframework.data.redis.connection.RedisStandaloneConfiguration;
 import org.springframework.data.redis.connection.RedisStaticMasterReplicaConfiguration;
 import org.springframework.data.redis.connection.lettuce.LettuceClientConfiguration;
@@ -43,7 +46,7 @@ final class CachingInstance implements AutoCloseable {
 
     enum Kind {
         PLAIN, COMPOSITE, DECORATED, TRANSACTION_AWARE, TRANSACTION_AWARE_PROXY, SUBCLASS, TRANSACTION_AWARE_SUBCLASS,
-        ON_REPLICA, IN_PROCESS
+        FOREIGN, ON_REPLICA, IN_PROCESS
     }
 
     private static final RedisCacheConfiguration CONFIGURATION = RedisCacheConfiguration.defaultCacheConfig()
@@ -78,6 +81,7 @@ final class CachingInstance implements AutoCloseable {
         add(Kind.TRANSACTION_AWARE_PROXY, () -> new TransactionAwareCacheManagerProxy(manager(Kind.PLAIN)));
         add(Kind.SUBCLASS, () -> managerOf(new Subclass(redis)));
         add(Kind.TRANSACTION_AWARE_SUBCLASS, () -> managerOf(new TransactionAwareCacheDecorator(new Subclass(redis))));
+        add(Kind.FOREIGN, () -> managerOf(foreign(new Subclass(redis))));
         add(Kind.ON_REPLICA, () -> RedisCacheManager.builder(viaReplica).cacheDefaults(CONFIGURATION).build());
         add(Kind.IN_PROCESS, ConcurrentMapCacheManager::new);
 
@@ -96,6 +100,12 @@ final class CachingInstance implements AutoCloseable {
 
     ReactiveRedisLocks locks() {
         return context.getBean(ReactiveRedisLocks.class);
+    }
+
+    <T> T onRedis(Function<RedisConnection, T> command) {
+        try (RedisConnection connection = context.getBean(LettuceConnectionFactory.class).getConnection()) {
+            return command.apply(connection);
+        }
     }
 
     MeterRegistry meters() {
@@ -126,6 +136,14 @@ final class CachingInstance implements AutoCloseable {
         SimpleCacheManager manager = new SimpleCacheManager();
         manager.setCaches(List.of(cache));
         return manager;
+    }
+
+    /** A shared cache that shows no sign of being a Redis cache. */
+    private static Cache foreign(Cache cache) {
+        ProxyFactory proxy = new ProxyFactory(cache);
+        proxy.addAdvice((MethodInterceptor) call ->
+                call.getMethod().getName().equals("getNativeCache") ? "another store" : call.proceed());
+        return (Cache) proxy.getProxy();
     }
 
     private static LettuceClientConfiguration.LettuceClientConfigurationBuilder client() {

@@ -9,6 +9,7 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.cache.Cache;
 import org.springframework.core.NestedExceptionUtils;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Signal;
 
 /**
  * One caller's {@link Cache#retrieve(Object, Supplier)} on the real cache, which looks up, loads and stores. It runs at
@@ -17,6 +18,9 @@ import reactor.core.publisher.Mono;
  * <p>A value that an eviction has outdated is not stored. Callers that came after the eviction may still be waiting,
  * and would find it. Without client tracking the holder hears of a deleted lock only when it renews, so it does that
  * before it stores. Any other trouble with the lock says nothing about the value, which is then stored as usual.
+ *
+ * <p>To the cache, an outdated load looks like a failure. A custom one may answer that with a fallback or another call
+ * of the loader, and neither must reach the application.
  */
 final class CacheLoad<T> {
 
@@ -27,13 +31,16 @@ final class CacheLoad<T> {
     private final Supplier<CompletableFuture<T>> loader;
     private final Mono<T> result;
     private volatile @Nullable Mono<Boolean> lockWasDeleted;
+    private volatile @Nullable Unstored unstored;
     private volatile boolean begun;
     private volatile boolean outdated;
 
     CacheLoad(CacheEntry entry, Supplier<CompletableFuture<T>> loader) {
         this.entry = entry;
         this.loader = loader;
-        this.result = Mono.fromFuture(this::retrieve, true).onErrorResume(this::unstoredValue).cache();
+        this.result = Mono.fromFuture(this::retrieve, true).materialize()
+                .map(answer -> unstored == null ? answer : Signal.<T>error(unstored))
+                .<T>dematerialize().onErrorResume(this::unstoredValue).cache();
     }
 
     static boolean isRunningOnThisThread(CacheEntry entry) {
@@ -72,12 +79,16 @@ final class CacheLoad<T> {
     }
 
     private CompletableFuture<T> load() {
+        if (unstored != null) {
+            return CompletableFuture.failedFuture(unstored);
+        }
         Mono<Boolean> check = lockWasDeleted;
         CompletableFuture<T> loaded = loading(loader);
         return check == null ? loaded : loaded.thenCompose(value -> check.toFuture().thenApply(deleted -> {
             if (deleted || outdated) {
                 outdate();
-                throw new Unstored(value);
+                unstored = new Unstored(value);
+                throw unstored;
             }
             return value;
         }));
@@ -85,8 +96,8 @@ final class CacheLoad<T> {
 
     @SuppressWarnings("unchecked") // from a loader for the same key
     private Mono<T> unstoredValue(Throwable failure) {
-        return NestedExceptionUtils.getMostSpecificCause(failure) instanceof Unstored unstored
-                ? Mono.justOrEmpty((T) unstored.value) : Mono.error(failure);
+        return NestedExceptionUtils.getMostSpecificCause(failure) instanceof Unstored carrier
+                ? Mono.justOrEmpty((T) carrier.value) : Mono.error(failure);
     }
 
     private <R> R loading(Supplier<R> call) {

@@ -12,7 +12,7 @@ record RedisStorage(RedisCacheWriter writer, String name) {
         try {
             return cache.getNativeCache() instanceof RedisCacheWriter writer
                     ? Optional.of(new RedisStorage(writer, cache.getName())) : Optional.empty();
-        } catch (UnsupportedOperationException none) { // Spring's caching never asks, so such a cache works
+        } catch (RuntimeException | Error none) { // Spring never asks, and an unimplemented Kotlin method is an Error
             return Optional.empty();
         }
     }

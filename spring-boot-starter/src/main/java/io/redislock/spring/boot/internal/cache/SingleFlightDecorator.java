@@ -6,12 +6,14 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.springframework.cache.Cache;
 import org.springframework.cache.transaction.TransactionAwareCacheDecorator;
+import org.springframework.data.redis.cache.RedisCache;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.util.ClassUtils;
 import org.springframework.util.ObjectUtils;
 
 /**
- * Stands in for a cache whose real keys are unknown. It extends the one decorator that Actuator looks through, but
+ * Stands in for a cache of a class that we do not know. It extends the one decorator that Actuator looks through, but
  * passes every operation to the cache, which may or may not wait for a transaction.
  */
 final class SingleFlightDecorator extends TransactionAwareCacheDecorator {
@@ -19,16 +21,23 @@ final class SingleFlightDecorator extends TransactionAwareCacheDecorator {
     private final Cache cache;
     private final CacheLoads loads;
     private final Runnable onUnfixedKey;
+    /** Present if the cache is known to pass its loads on to a plain Redis cache, whose keys can be fixed. */
+    private final @Nullable SingleFlightRedisCache plain;
 
     SingleFlightDecorator(Cache cache, CacheLoads loads, Runnable onUnfixedKey) {
         super(cache instanceof TransactionAwareCacheDecorator aware ? aware.getTargetCache() : cache);
         this.cache = cache;
         this.loads = loads;
         this.onUnfixedKey = onUnfixedKey;
+        this.plain = getTargetCache().getClass() == RedisCache.class && inheritsLoading(cache)
+                ? new SingleFlightRedisCache((RedisCache) getTargetCache(), loads, onUnfixedKey) : null;
     }
 
     @Override
     public <T> CompletableFuture<T> retrieve(Object key, Supplier<CompletableFuture<T>> loader) {
+        if (plain != null) {
+            return plain.retrieve(key, loader);
+        }
         onUnfixedKey.run();
         return loads.retrieve(new CacheEntry(cache, key, entryName(key)), loader);
     }
@@ -90,20 +99,27 @@ final class SingleFlightDecorator extends TransactionAwareCacheDecorator {
         return hadEntries;
     }
 
-    private String entryName(Object key) {
-        return getName() + "::" + ObjectUtils.nullSafeToString(key);
+    private static boolean inheritsLoading(Cache decorator) {
+        return ClassUtils.getMethod(decorator.getClass(), "retrieve", Object.class, Supplier.class)
+                .getDeclaringClass() == TransactionAwareCacheDecorator.class;
     }
 
+    private String entryName(Object key) {
+        return plain != null ? plain.entryName(key) : getName() + "::" + ObjectUtils.nullSafeToString(key);
+    }
+
+    /** An unknown decorator may hide a transaction-aware cache, so its change counts both now and at the commit. */
     private void onceApplied(Runnable action) {
-        if (cache instanceof TransactionAwareCacheDecorator
-                && TransactionSynchronizationManager.isSynchronizationActive()) {
+        boolean inTransaction = TransactionSynchronizationManager.isSynchronizationActive();
+        if (inTransaction && !(cache instanceof RedisCache)) {
             TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
                 @Override
                 public void afterCommit() {
                     action.run();
                 }
             });
-        } else {
+        }
+        if (!inTransaction || !(cache instanceof TransactionAwareCacheDecorator)) {
             action.run();
         }
     }

@@ -22,6 +22,10 @@ final class SingleFlightRedisCache extends RedisCache {
         this.onUnfixedKey = onUnfixedKey;
     }
 
+    String entryName(Object key) {
+        return createCacheKey(key);
+    }
+
     @Override
     public <T> CompletableFuture<T> retrieve(Object key, Supplier<CompletableFuture<T>> loader) {
         FixedKeyCache fixed = new FixedKeyCache(cache, key);
@@ -34,19 +38,19 @@ final class SingleFlightRedisCache extends RedisCache {
     @Override
     public void put(Object key, @Nullable Object value) {
         cache.put(key, value);
-        loads.changed(createCacheKey(key));
+        loads.changed(entryName(key));
     }
 
     @Override
     public void evict(Object key) {
         cache.evict(key);
-        loads.changed(createCacheKey(key));
+        loads.changed(entryName(key));
     }
 
     @Override
     public boolean evictIfPresent(Object key) {
         boolean present = cache.evictIfPresent(key);
-        loads.changed(createCacheKey(key));
+        loads.changed(entryName(key));
         return present;
     }
 
