@@ -69,15 +69,7 @@ class ReactorHooksTest {
 
     @Test
     void aScheduleHookThatClearsItsThreadLocalLeavesTheCallersAlone() {
-        ThreadLocal<String> tenant = new ThreadLocal<>();
-        Schedulers.onScheduleHook(HOOK, task -> {
-            String captured = tenant.get();
-            return () -> {
-                tenant.set(captured);
-                task.run();
-                tenant.remove();
-            };
-        });
+        ThreadLocal<String> tenant = clearedAfterEachTask();
         tenant.set("holder");
         RedisLock lock = locks.acquireOrFail(key).block(Await.PATIENCE);
         CompletableFuture<RedisLock> waiter = locks.withLock(key, Mono::just).toFuture();
@@ -87,6 +79,44 @@ class ReactorHooksTest {
 
         assertThat(waiter).succeedsWithin(Await.PATIENCE);
         assertThat(tenant.get()).isEqualTo("holder");
+    }
+
+    @Test
+    void aSchedulerThatRunsOnTheCallersThreadLeavesItsThreadLocalAlone() {
+        ReactiveRedisLocks inPlace = ReactiveRedisLocks.builder(client).scheduler(Schedulers.immediate()).build();
+        inPlace.close().block(Await.PATIENCE);
+        ThreadLocal<String> tenant = clearedAfterEachTask();
+        tenant.set("caller");
+
+        assertThat(inPlace.acquire(key).toFuture()).isCompletedExceptionally();
+
+        assertThat(tenant.get()).isEqualTo("caller");
+    }
+
+    private static ThreadLocal<String> clearedAfterEachTask() {
+        ThreadLocal<String> tenant = new ThreadLocal<>();
+        Schedulers.onScheduleHook(HOOK, task -> {
+            String captured = tenant.get();
+            return () -> {
+                tenant.set(captured);
+                task.run();
+                tenant.remove();
+            };
+        });
+        return tenant;
+    }
+
+    @Test
+    void aScheduleHookThatThrowsAfterItsTaskLetsTheCallEnd() {
+        locks.query(key).block(Await.PATIENCE);
+        Schedulers.onScheduleHook(HOOK, task -> () -> {
+            task.run();
+            throw new IllegalStateException("no request to clean up after");
+        });
+
+        RedisLock lock = locks.acquireOrFail(key).flux().blockLast(Await.PATIENCE);
+
+        assertThat(lock.release().flux().blockLast(Await.PATIENCE)).isTrue();
     }
 
     @Test

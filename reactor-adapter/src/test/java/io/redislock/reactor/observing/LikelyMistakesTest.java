@@ -61,6 +61,14 @@ class LikelyMistakesTest {
     }
 
     @Test
+    void aFutureThatHidesItsStateFailsNoCall() {
+        Object stage = CompletableFuture.completedStage("done");
+
+        assertThat(locks.withLockCallable(key, lock -> stage).block(Await.PATIENCE)).isSameAs(stage);
+        assertThat(log.naming(key)).isEmpty();
+    }
+
+    @Test
     void theKeyIsDataWithoutAnExpiry() {
         on.redis().set(key, "an order");
 

@@ -14,14 +14,17 @@ import reactor.util.context.ContextView;
  * the schedule hooks wrap one task, and later runs its steps inside that task.
  *
  * <p>Such hooks expect a pooled thread, and some clear their thread-locals afterwards instead of restoring them. They
- * are therefore run only on the connections' event loops and on a configured scheduler, never on a caller's own thread.
+ * are therefore run only on the connections' event loops and on a configured scheduler.
  */
 public final class CallerTrace {
 
     private static final Log LOG = Log.of("io.redislock.reactor.RedisLock");
     /** Passes a step into the wrapped task, which several threads may run at once. */
     private static final ThreadLocal<@Nullable Runnable> STEP = new ThreadLocal<>();
-    private static final Runnable TASK = CallerTrace::runStep;
+    private static final Runnable TASK = () -> {
+        runStep();
+        STEP.set(() -> { }); // it stays null only if the step has thrown, which tells that from a hook's failure
+    };
     private static final AtomicBoolean FOUND = new AtomicBoolean();
 
     /** Captured on a thread that has no trace, when the first caller has shown that there is an agent. */

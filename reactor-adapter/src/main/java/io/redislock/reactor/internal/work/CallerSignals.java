@@ -27,6 +27,8 @@ public final class CallerSignals<T> implements CoreSubscriber<T>, Subscription {
     private final boolean scheduled;
     private final Context context;
     private Subscription upstream = Operators.emptySubscription();
+    /** Has the caller's trace already, which a hook might clear. Not volatile: it matters only to that thread. */
+    private @Nullable Thread subscribing;
 
     CallerSignals(CoreSubscriber<? super T> actual) {
         this(actual, null, false);
@@ -57,7 +59,9 @@ public final class CallerSignals<T> implements CoreSubscriber<T>, Subscription {
                 // Micrometer has only a schedule hook, and needs no help: its trace travels in the context.
                 CallerTrace trace = isHooked() ? CallerTrace.capture() : null;
                 CallerSignals<T> signals = new CallerSignals<>(actual, trace, configured != null);
+                signals.subscribing = Thread.currentThread();
                 call.apply(configured == null ? null : signals.inPlaceOf(configured, key)).subscribe(signals);
+                signals.subscribing = null;
             }
         }.assembled();
     }
@@ -106,7 +110,7 @@ public final class CallerSignals<T> implements CoreSubscriber<T>, Subscription {
     private <S> void deliver(BiConsumer<CoreSubscriber<? super T>, S> signal, S argument) {
         BlockedThread before = BlockedThread.bind(caller);
         try {
-            if (trace == null) {
+            if (trace == null || subscribing == Thread.currentThread()) {
                 signal.accept(actual, argument);
             } else if (scheduled) {
                 trace.runOnPooledThread(() -> signal.accept(actual, argument));

@@ -20,12 +20,20 @@ final class UnfinishedResult {
 
     /** @param function the application's own, whose class identifies the place */
     static <T> @Nullable T checked(@Nullable T result, Object function, String key) {
-        boolean unfinished = result instanceof Publisher || result instanceof Future<?> future && !future.isDone();
+        boolean unfinished = result instanceof Publisher || result instanceof Future<?> future && isPending(future);
         if (unfinished && REPORTED.add(function.getClass().getName())) {
             LOG.warn("The blocking function {} under the lock {} has returned a publisher or an unfinished future, "
                     + "which runs after the release, if at all. Use withLock or withLocks for work that does not block",
                     function.getClass().getName(), WireText.shown(key));
         }
         return result;
+    }
+
+    private static boolean isPending(Future<?> future) {
+        try {
+            return !future.isDone();
+        } catch (RuntimeException unsupported) { // as by CompletableFuture.completedStage
+            return false;
+        }
     }
 }
