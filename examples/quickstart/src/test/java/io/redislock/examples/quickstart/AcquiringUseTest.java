@@ -10,7 +10,7 @@ import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.testsupport.Await;
-import io.redislock.testsupport.RedisServer;
+import io.redislock.testsupport.EmbeddedRedis;
 import java.time.Duration;
 import java.util.UUID;
 import org.junit.jupiter.api.AfterEach;
@@ -22,9 +22,9 @@ import reactor.util.retry.Retry;
 /** Runs the documentation's examples of acquiring without {@code withLock}. */
 class AcquiringUseTest {
 
-    private final RedisClient client = RedisClient.create(RedisServer.shared().uri());
-    private final ReactiveRedisLocks locks =
-            ReactiveRedisLocks.builder(client).keyPrefix(UUID.randomUUID() + ":").build();
+    private final EmbeddedRedis redis = EmbeddedRedis.start();
+    private final RedisClient client = RedisClient.create(redis.uri());
+    private final ReactiveRedisLocks locks = ReactiveRedisLocks.create(client);
 
     record Receipt(int order) {
     }
@@ -33,6 +33,7 @@ class AcquiringUseTest {
     void close() {
         locks.close().block(Await.PATIENCE);
         client.close();
+        redis.close();
     }
 
     @Test
