@@ -100,7 +100,7 @@ record Acquisition(Leases leases, Engine engine, Closing closing, LockTable tabl
     public void delivered(RedisLock lock, ContextView context) {
         Ownership owner = Ownership.of(context);
         if (owner != null) {
-            if (!owner.add((LockHandle) lock, options.isFinishOnCancel())) {
+            if (!owner.add((LockHandle) lock, lock, options.isFinishOnCancel())) {
                 abandon(lock, context);
             }
             return;

@@ -50,9 +50,10 @@ final class OwnedLocks implements Guard {
         return finishOnCancel;
     }
 
+    /** Ends the ownership at once. The end of the work calls it, and subscribes straight away. */
     @Override
     public Mono<Boolean> release() {
-        return Mono.defer(() -> ownership.end(emitted));
+        return ownership.endIfOnly(emitted) ? emitted.release() : ownership.end(emitted);
     }
 
     @Override

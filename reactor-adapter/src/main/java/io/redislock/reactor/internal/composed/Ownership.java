@@ -41,11 +41,7 @@ public final class Ownership {
     private static final Log LOG = Log.of(RedisLock.class);
 
     /** @param finishOnCancel that of the call, since a reentrant grant has the options of the lease that it joined */
-    private record Owned(Grant grant, boolean finishOnCancel) {
-
-        RedisLock handle() {
-            return (RedisLock) grant.handle();
-        }
+    private record Owned(Grant grant, RedisLock handle, boolean finishOnCancel) {
     }
 
     private final Consumer<Mono<?>> giveUp;
@@ -75,12 +71,12 @@ public final class Ownership {
     }
 
     /** Returns false after the end. The caller must then release the lock. */
-    public synchronized boolean add(Grant grant, boolean finishOnCancel) {
+    public synchronized boolean add(Grant grant, RedisLock handle, boolean finishOnCancel) {
         if (ended) {
             return false;
         }
         owned.removeIf(each -> each.grant.isReleasedByHolder()); // or endless retries would fill the list
-        return owned.add(new Owned(grant, finishOnCancel));
+        return owned.add(new Owned(grant, handle, finishOnCancel));
     }
 
     /** Disposes of something after the release. For a decorator, whose own handle may be dropped unreleased. */
@@ -148,6 +144,16 @@ public final class Ownership {
             }
         }
         return new OwnedLocks(emitted, others, finishOnCancel, this);
+    }
+
+    /** Ends the ownership if this lock is all that it has, as it usually is. The caller must then release the lock. */
+    synchronized boolean endIfOnly(RedisLock emitted) {
+        if (owned.size() != 1 || owned.get(0).handle() != emitted || !attachments.isEmpty()) {
+            return false;
+        }
+        ended = true;
+        owned.clear();
+        return true;
     }
 
     /**
