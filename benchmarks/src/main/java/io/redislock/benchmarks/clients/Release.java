@@ -4,6 +4,7 @@ import java.io.File;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** An earlier version of this library: a folder of jars, as {@code .ci/compatibility} builds it. */
 public record Release(Path folder) {
@@ -14,6 +15,11 @@ public record Release(Path folder) {
         return List.of(folder.resolve("core.jar"), folder.resolve("reactor-adapter.jar"));
     }
 
+    /** The jar of the Spring Boot starter, which only the suite of the annotation needs. */
+    public Path starter() {
+        return folder.resolve("spring-boot-starter.jar");
+    }
+
     /** Its name in the results: that of the folder, abbreviated if it is a commit. */
     public String label() {
         String name = folder.toAbsolutePath().normalize().toFile().getName();
@@ -22,7 +28,8 @@ public record Release(Path folder) {
 
     /** The class path for a JVM in which this version shadows the current one. */
     public String classPath() {
-        return jars().stream().map(jar -> jar + File.pathSeparator).collect(Collectors.joining())
+        return Stream.concat(jars().stream(), Stream.of(starter()))
+                .map(jar -> jar + File.pathSeparator).collect(Collectors.joining())
                 + System.getProperty("java.class.path");
     }
 }

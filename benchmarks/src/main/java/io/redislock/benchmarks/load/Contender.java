@@ -12,6 +12,7 @@ import java.util.Map;
 import io.lettuce.core.RedisURI;
 import io.redislock.benchmarks.clients.LockClient;
 import io.redislock.benchmarks.clients.LockLibrary;
+import io.redislock.benchmarks.clients.LockedApplication;
 import reactor.core.publisher.Mono;
 
 /**
@@ -20,12 +21,13 @@ import reactor.core.publisher.Mono;
  */
 final class Contender {
 
-    private final RedisURI redis;
+    private final String uri;
     private final PrintStream answers;
     private final Map<LockLibrary, LockClient> clients = new EnumMap<>(LockLibrary.class);
+    private LockedApplication application;
 
-    private Contender(RedisURI redis, PrintStream answers) {
-        this.redis = redis;
+    private Contender(String uri, PrintStream answers) {
+        this.uri = uri;
         this.answers = answers;
     }
 
@@ -36,7 +38,7 @@ final class Contender {
         System.setOut(System.err);
         try {
             BufferedReader orders = new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8));
-            new Contender(RedisURI.create(orders.readLine()), answers).obey(orders);
+            new Contender(orders.readLine(), answers).obey(orders);
         } catch (IOException | RuntimeException failure) {
             failure.printStackTrace();
         } finally {
@@ -58,13 +60,14 @@ final class Contender {
 
     private void obey(String[] words) {
         LockLibrary library = LockLibrary.valueOf(words[1]);
-        LockClient client = clients.computeIfAbsent(library, absent -> absent.open(redis));
+        LockClient client = clients.computeIfAbsent(library, absent -> absent.open(RedisURI.create(uri)));
         switch (words[0]) {
             case "open" -> answer("opened");
             case "contend" -> contend(client, words[2], Integer.parseInt(words[3]), Double.parseDouble(words[4]),
                     Long.parseLong(words[5]));
             case "call" -> answer("rate " + calls(client, library, Integer.parseInt(words[2]),
                     Boolean.parseBoolean(words[3]), Double.parseDouble(words[4])));
+            case "annotated" -> answer("rate " + annotated(Integer.parseInt(words[2]), Double.parseDouble(words[3])));
             case "wait" -> waitFor(client, words[2]);
             case "hold" -> answer("bytes " + LockFootprint.held(client, library, Integer.parseInt(words[2])));
             case "queue" -> answer("bytes " + LockFootprint.waiting(
@@ -84,6 +87,13 @@ final class Contender {
     private static double calls(LockClient client, LockLibrary library, int callers, boolean hot, double seconds) {
         return CycleLoad.perSecond(library.key("call:"),
                 key -> client.withLock(hot ? library.key("hot") : key, Mono.just(true)), callers, callers, seconds);
+    }
+
+    private double annotated(int callers, double seconds) {
+        if (application == null) {
+            application = LockedApplication.start(uri).getBean(LockedApplication.class);
+        }
+        return CycleLoad.perSecond("", application::charge, callers, callers, seconds);
     }
 
     private void waitFor(LockClient client, String key) {

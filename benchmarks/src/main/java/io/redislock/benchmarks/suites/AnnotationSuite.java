@@ -1,13 +1,17 @@
 package io.redislock.benchmarks.suites;
 
+import io.redislock.benchmarks.UsageException;
 import io.redislock.benchmarks.clients.LockClient;
 import io.redislock.benchmarks.clients.LockLibrary;
 import io.redislock.benchmarks.clients.LockedApplication;
+import io.redislock.benchmarks.clients.Release;
 import io.redislock.benchmarks.load.CycleLoad;
 import io.redislock.benchmarks.load.Rounds;
 import io.redislock.benchmarks.results.Row;
 import io.redislock.benchmarks.results.Samples;
 import io.redislock.benchmarks.results.Setting;
+import io.redislock.benchmarks.suites.BesideRelease.Workload;
+import java.nio.file.Files;
 import java.util.List;
 import java.util.function.Function;
 import org.springframework.context.ConfigurableApplicationContext;
@@ -52,6 +56,15 @@ final class AnnotationSuite implements Suite {
 
     @Override
     public void run(Bench bench) {
+        Release release = bench.release();
+        if (release != null) {
+            if (!Files.isRegularFile(release.starter())) {
+                throw new UsageException("annotation with --release needs " + release.starter());
+            }
+            Setting setting = Setting.inFlight(IN_FLIGHT).circumstance("@Locked, defaults");
+            BesideRelease.measure(name(), bench, release, List.of(Workload.annotated(setting, IN_FLIGHT)));
+            return;
+        }
         try (LockClient bare = LIBRARY.open(bench.redis());
                 ConfigurableApplicationContext defaults = LockedApplication.start(bench.uri());
                 ConfigurableApplicationContext noCommands = LockedApplication.start(bench.uri(), NO_COMMANDS);

@@ -13,36 +13,41 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
 
-/** {@code withLock} without work in this version and in a release. Each has a JVM of its own, and they take turns. */
+/** Calls without work in this version and in a release. Each has a JVM of its own, and they take turns. */
 final class BesideRelease {
 
     /** Two JVMs with the same code can differ by more than two versions do. */
     private static final int PAIRS = 3;
     private static final int ROUNDS = 12;
-    private static final double WARM_UP_SECONDS = 3;
     private static final String HEAP = "1g";
 
-    private record Workload(Setting setting, int callers, boolean hot) {
+    /** A load, with the order that makes a process run it. The order lacks its last word, the seconds. */
+    record Workload(Setting setting, String order, double warmUpSeconds) {
+
+        static Workload withLock(Setting setting, int callers, boolean hot) {
+            return new Workload(setting, "call " + LockLibrary.REACTIVE_REDIS_LOCK + " " + callers + " " + hot, 3);
+        }
+
+        static Workload annotated(Setting setting, int callers) {
+            return new Workload(setting, "annotated " + LockLibrary.REACTIVE_REDIS_LOCK + " " + callers, 20);
+        }
     }
 
     private record Round(double ours, double released) {
     }
 
-    private static final List<Workload> WORKLOADS = List.of(new Workload(Setting.inFlight(64), 64, false),
-            new Workload(Setting.inFlight(1), 1, false), new Workload(Setting.waiters(64).keys(1), 64, true));
-
     private BesideRelease() {
     }
 
-    static void measure(String suite, Bench bench, Release release) {
-        double turn = bench.seconds() / (2.0 * WORKLOADS.size() * PAIRS * (ROUNDS + 1));
+    static void measure(String suite, Bench bench, Release release, List<Workload> workloads) {
+        double turn = bench.seconds() / (2.0 * workloads.size() * PAIRS * (ROUNDS + 1));
         Map<Workload, List<Round>> measured = new LinkedHashMap<>();
         for (int pair = 0; pair < PAIRS; pair++) {
             try (ContenderProcess ours = ContenderProcess.start(bench.uri(), HEAP);
                     ContenderProcess released = ContenderProcess.start(bench.uri(), HEAP, release.classPath())) {
-                WORKLOADS.forEach(workload -> List.of(ours, released)
-                        .forEach(process -> perSecond(process, workload, WARM_UP_SECONDS)));
-                WORKLOADS.forEach(workload -> measured.computeIfAbsent(workload, first -> new ArrayList<>())
+                workloads.forEach(workload -> List.of(ours, released)
+                        .forEach(process -> perSecond(process, workload, workload.warmUpSeconds)));
+                workloads.forEach(workload -> measured.computeIfAbsent(workload, first -> new ArrayList<>())
                         .addAll(rounds(ours, released, workload, turn)));
             }
         }
@@ -65,8 +70,7 @@ final class BesideRelease {
     }
 
     private static double perSecond(ContenderProcess process, Workload workload, double seconds) {
-        process.order("call " + LockLibrary.REACTIVE_REDIS_LOCK + " " + workload.callers + " " + workload.hot + " "
-                + seconds);
+        process.order(workload.order + " " + seconds);
         return Double.parseDouble(process.answer("rate")[0]);
     }
 }

@@ -17,6 +17,7 @@ import io.redislock.benchmarks.load.Rounds;
 import io.redislock.benchmarks.results.Row;
 import io.redislock.benchmarks.results.Samples;
 import io.redislock.benchmarks.results.Setting;
+import io.redislock.benchmarks.suites.BesideRelease.Workload;
 import io.redislock.testsupport.FaultProxy;
 import reactor.core.publisher.Mono;
 
@@ -50,7 +51,10 @@ public final class WithLockSuite implements Suite {
     public void run(Bench bench) {
         Release release = bench.release();
         if (release != null) {
-            BesideRelease.measure(name(), bench, release);
+            BesideRelease.measure(name(), bench, release, List.of(
+                    Workload.withLock(Setting.inFlight(64), 64, false),
+                    Workload.withLock(Setting.inFlight(1), 1, false),
+                    Workload.withLock(Setting.waiters(64).keys(1), 64, true)));
             return;
         }
         RedisURI redis = bench.redis();
