@@ -14,7 +14,7 @@
 
   <properties>
     <!-- The longest example waits for this module. -->
-    <forkCount>2</forkCount>
+    <forkCount>3</forkCount>
     <!-- Compiled and tested on the oldest supported one. The profile "spring-boot" runs the tests on others. -->
     <redislock.boot>3.5.16</redislock.boot>
     <!-- Where the health classes are since Boot 4: compiled against, and left out when the tests run on Boot 3. -->

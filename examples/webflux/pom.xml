@@ -13,8 +13,6 @@
   <description>A Spring WebFlux service in two replicas that share a lock (not published)</description>
 
   <properties>
-    <!-- These tests wait half of the time. -->
-    <forkCount>2</forkCount>
     <program>io.redislock.examples.webflux.Launcher</program>
   </properties>
 

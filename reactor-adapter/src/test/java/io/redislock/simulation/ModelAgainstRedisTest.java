@@ -41,6 +41,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 
@@ -48,6 +49,7 @@ import reactor.core.publisher.Mono;
  * Sends the same random commands to the model and to Redis, and compares every reply and every invalidation. Time
  * passes by shortening the key's expiry, and is counted in hours, so that the real time of the test does not show.
  */
+@Tag("slow")
 class ModelAgainstRedisTest {
 
     private static final int SEEDS = 40;

@@ -13,10 +13,12 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
 /** Without tracking, every waiter keeps its retry schedule. That must not take a process past the queue. */
+@Tag("slow")
 class PubSubTurnsTest {
 
     private static final LockOptions WAIT = LockOptions.defaults().jitter(0).waitAtMost(Duration.ofMinutes(1));

@@ -22,10 +22,13 @@ class SimulationTest {
     /** The runs on other versions of the libraries and of the JDK choose further seeds. */
     @Test
     void fixedSeedsBreakNoRule() throws Exception {
-        int seeds = Integer.getInteger("redislock.seeds", 150);
+        assertNoRuleIsBroken(Long.getLong("redislock.firstSeed", 1), Integer.getInteger("redislock.seeds", 30));
+    }
 
-        assertThat(simulate("seed=" + Long.getLong("redislock.firstSeed", 1), "seeds=" + seeds)).last().asString()
-                .startsWith(seeds + " seeds").endsWith(" 0 rules broken");
+    @Test
+    @Tag("slow")
+    void furtherSeedsBreakNoRule() throws Exception {
+        assertNoRuleIsBroken(31, 120);
     }
 
     @ParameterizedTest(name = "{1}")
@@ -50,6 +53,11 @@ class SimulationTest {
         for (int line = 0; line < alone.size(); line++) {
             assertThat(afterAnother.get(offset + line)).isEqualTo(alone.get(line));
         }
+    }
+
+    private void assertNoRuleIsBroken(long firstSeed, int seeds) throws Exception {
+        assertThat(simulate("seed=" + firstSeed, "seeds=" + seeds)).last().asString()
+                .startsWith(seeds + " seeds").endsWith(" 0 rules broken");
     }
 
     private List<String> trace(String seed, String seeds) throws Exception {

@@ -19,6 +19,7 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -200,6 +201,7 @@ class WaitingPolicyTest {
     }
 
     @Test
+    @Tag("slow")
     void everyWaitEndsWhenRedisRefuses() {
         holdFor(100);
         List<Call> calls = calls(20_000, one, WAIT.waitAtMost(Duration.ofMinutes(1)), 0);

@@ -9,6 +9,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -17,6 +18,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 /** A command is given up by the client's timeout and by ours, in either order, and runs all the same. */
+@Tag("slow")
 class TakeTimeoutsTest {
 
     @RegisterExtension

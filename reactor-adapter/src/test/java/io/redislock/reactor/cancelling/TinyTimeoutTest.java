@@ -7,6 +7,7 @@ import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.Rounds;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -15,6 +16,7 @@ import reactor.core.publisher.Mono;
 import static org.assertj.core.api.Assertions.assertThat;
 
 /** A timeout so short that its timer races with the sending: what is called without effect had none. */
+@Tag("slow")
 class TinyTimeoutTest {
 
     private static final int ROUNDS = Rounds.of(1_000);

@@ -18,6 +18,7 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.FaultProxy;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -29,6 +30,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
  * An acquisition times out after Lettuce has looked whether it is over, and before it is written. Here the event loop
  * stands still in between, else for microseconds. The key must not stay, whether or not a reply comes.
  */
+@Tag("slow")
 class WrittenLateTest {
 
     private static final Duration TIMEOUT = Duration.ofMillis(100);

@@ -15,6 +15,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Flux;
@@ -63,6 +64,7 @@ class PausedServerTest {
     }
 
     @Test
+    @Tag("slow")
     void silenceIsToldToAllAtOnceAlsoWhenTheTimeoutOfTheClientIsShorter() {
         RedisClient client = FIXTURE.client(FIXTURE.server().uri(), ClientOptions.builder()
                 .timeoutOptions(TimeoutOptions.enabled(Duration.ofMillis(300))).build());

@@ -19,6 +19,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiFunction;
 import java.util.function.Consumer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Mono;
@@ -127,6 +128,7 @@ class UnreachableTest {
 
     /** Redis has answered, and the thread that should read it waits for that. */
     @Test
+    @Tag("slow")
     void workThatBlocksTheEventLoopIsSaidToDoSo() {
         String message = FIXTURE.locks().withLock(key, LocksFixture.PATIENT.commandTimeout(Duration.ofSeconds(3)),
                 lock -> {
@@ -183,6 +185,7 @@ class UnreachableTest {
 
     /** An acquisition is a command that writes and one that reads: the second alone finds no busy lock. */
     @Test
+    @Tag("slow")
     void lockIsAcquiredAlthoughTheClientHasDroppedItsWrite() {
         AtomicInteger drops = new AtomicInteger();
         RedisClient client = client(ClientOptions.builder()

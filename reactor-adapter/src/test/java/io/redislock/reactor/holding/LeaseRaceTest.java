@@ -14,12 +14,14 @@ import io.redislock.testsupport.Rounds;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.test.util.RaceTestUtils;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
 /** Release, extension and loss at the same moment, on real threads and a store in memory: everybody gets an answer. */
+@Tag("slow")
 class LeaseRaceTest {
 
     private static final int ROUNDS = Rounds.of(20_000);

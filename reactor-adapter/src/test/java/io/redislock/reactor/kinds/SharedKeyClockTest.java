@@ -13,6 +13,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Random;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -23,6 +24,7 @@ import static org.assertj.core.api.Assertions.assertThat;
  * The scripts agree with a map of deadlines while the server's clock steps back and forth. Steps are even hours and
  * expiries are odd ones, so the time that the test takes decides nothing.
  */
+@Tag("slow")
 class SharedKeyClockTest {
 
     @RegisterExtension

@@ -17,6 +17,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Flux;
@@ -57,6 +58,7 @@ class StuckAppenderTest {
     }
 
     @Test
+    @Tag("slow")
     void allWorkIsCancelledWhenItsLeasesEndAndTheLocksClose() {
         FaultProxy proxy = FIXTURE.proxy();
         ReactiveRedisLocks locks = FIXTURE.locks(FIXTURE.client(proxy.uri(), ClientOptions.create()),

@@ -16,6 +16,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -38,6 +39,7 @@ class BurstTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"standalone", "cluster", "redlock"})
+    @Tag("slow")
     void nothingIsRejected(String topology) {
         ReactiveRedisLocks locks = deployment.locks(switch (topology) {
             case "cluster" -> ReactiveRedisLocks.builder(cluster());
@@ -53,6 +55,7 @@ class BurstTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"reconnected", "replaced", "not replayed"})
+    @Tag("slow")
     void commandsThatWereHeldBackOutliveTheirConnection(String fate) {
         if (fate.equals("not replayed")) {
             options.replayFilter(command -> true);

@@ -24,6 +24,7 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
@@ -100,6 +101,7 @@ class ClusterTest {
     }
 
     @Test
+    @Tag("slow")
     void newLocksCanBeHadWhileANewMasterGetsItsFirstSlot() {
         EmbeddedRedis added = cluster.addMaster();
 
@@ -144,6 +146,7 @@ class ClusterTest {
     }
 
     @Test
+    @Tag("slow")
     void killedMasterIsReplaced() {
         survives("killed", old -> {
             old.kill();

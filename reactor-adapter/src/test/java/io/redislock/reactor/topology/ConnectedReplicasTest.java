@@ -49,6 +49,7 @@ class ConnectedReplicasTest {
 
     @ParameterizedTest
     @CsvSource({"0,yes", "1,yes", "1,no"})
+    @Tag("slow")
     void leasesSurviveWhileANewReplicaLoads(int healthy, String diskless) {
         EmbeddedRedis primary = primary("repl-diskless-sync " + diskless);
         List<EmbeddedRedis> others = IntStream.range(0, healthy).mapToObj(i -> syncedReplica(primary)).toList();
@@ -66,6 +67,7 @@ class ConnectedReplicasTest {
     }
 
     @Test
+    @Tag("slow")
     void replicaThatLoadedBeforeTheFirstCallCountsOnceItHasFinished() {
         EmbeddedRedis primary = primary();
         EmbeddedRedis replica = follow(primary, SLOW_LOAD, KEEP_ALIVES);
@@ -82,6 +84,7 @@ class ConnectedReplicasTest {
     }
 
     @Test
+    @Tag("slow")
     void leasesSurviveTheFullResyncOfAKnownReplica() {
         EmbeddedRedis primary = primary();
         EmbeddedRedis replica = syncedReplica(primary);

@@ -21,6 +21,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
@@ -77,6 +78,7 @@ class RedlockTest {
     }
 
     @Test
+    @Tag("slow")
     void lockIsUnavailableAndNotBusyWithoutAMajority() {
         ReactiveRedisLocks locks = servers.locks(builder ->
                 builder.defaults(LockOptions.defaults().waitAtMost(Duration.ZERO)));
@@ -105,6 +107,7 @@ class RedlockTest {
 
     /** Several processes split the votes, callers cancel, servers forget the scripts, and one stands still. */
     @Test
+    @Tag("slow")
     void nothingIsLeftOnAnyServer() {
         List<ReactiveRedisLocks> processes = Stream.generate(() -> servers.locks(builder -> builder.defaults(PATIENT)))
                 .limit(3).toList();

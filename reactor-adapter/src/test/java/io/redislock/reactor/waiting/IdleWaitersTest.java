@@ -15,6 +15,7 @@ import java.util.function.IntFunction;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.Disposable;
@@ -102,6 +103,7 @@ class IdleWaitersTest {
     }
 
     @Test
+    @Tag("slow")
     void thousandCancelledWaitersLeaveNoKeyAndSendNothingMore() throws InterruptedException {
         allWait(waiter -> Mono.never());
         waiters.dispose();

@@ -13,6 +13,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -49,6 +50,7 @@ class ProcessQueueTest {
     }
 
     @Test
+    @Tag("slow")
     void orderSurvivesThoseThatGiveUp() {
         List<Disposable> calls = IntStream.range(0, 7).mapToObj(this::join).toList();
         String last = REDIS.redis().get(tail);
@@ -150,6 +152,7 @@ class ProcessQueueTest {
     }
 
     @Test
+    @Tag("slow")
     void firstThatLosesRacesKeepsItsPosition() {
         IntStream.range(0, 3).forEach(this::join);
 

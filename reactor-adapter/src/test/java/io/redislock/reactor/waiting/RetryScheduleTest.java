@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
@@ -120,6 +121,7 @@ class RetryScheduleTest {
     }
 
     @Test
+    @Tag("slow")
     void waitWithoutEndGoesOn() {
         virtual.store.put("key", "foreign", Duration.ofDays(3));
         Disposable waiting = acquire(LockOptions.defaults().waitAtMost(Duration.ofSeconds(Long.MAX_VALUE)));

@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
@@ -44,6 +45,7 @@ class TrackingOverflowTest {
 
     /** A process's own commands for the queue can make the server forget its key, which is not reported. */
     @Test
+    @Tag("slow")
     void attemptsOfThoseWithALongScheduleStayFewAndEachHasItsLock() {
         LockOptions schedule = LocksFixture.PATIENT.retry(10, Duration.ofSeconds(3));
 

@@ -17,6 +17,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -31,6 +32,7 @@ import static org.assertj.core.api.Assertions.assertThat;
  * No wake-up is lost, whatever happens at the same moment: on schedules of an hour, one lost would leave a caller
  * waiting for a lock that is free.
  */
+@Tag("slow")
 class WakeUpRaceTest {
 
     private static final int CALLERS = Rounds.of(20_000);

@@ -5,6 +5,7 @@ import io.redislock.reactor.support.VirtualLocks;
 import io.redislock.reactor.support.Waiters;
 import java.time.Duration;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import static org.assertj.core.api.Assertions.assertThat;
@@ -224,6 +225,7 @@ class WakeUpScheduleTest {
     }
 
     @Test
+    @Tag("slow")
     void lockThatIsReleasedAfterAnHourOfNewsIsHadWithinASecond() {
         virtual.store.watching(true);
         foreignHolder();
@@ -238,6 +240,7 @@ class WakeUpScheduleTest {
     }
 
     @Test
+    @Tag("slow")
     void anHourOfNewsIsAnAttemptASecond() {
         virtual.store.watching(true);
         foreignHolder();

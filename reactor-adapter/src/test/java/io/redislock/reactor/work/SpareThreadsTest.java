@@ -20,6 +20,7 @@ import java.util.concurrent.atomic.AtomicIntegerArray;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Flux;
@@ -163,6 +164,7 @@ class SpareThreadsTest {
 
     /** When the gate opens, the scheduler's threads and the spare ones race for each function. */
     @Test
+    @Tag("slow")
     void beyondTheBoundFunctionsWaitWithAWarningAndThenRunOnce() {
         int functions = 10_000;
         AtomicIntegerArray runs = new AtomicIntegerArray(functions);

@@ -22,6 +22,7 @@ import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -44,6 +45,7 @@ import org.springframework.transaction.support.TransactionSynchronizationUtils;
  * client tracking. The replica is cut off, and so lags behind every write.
  */
 @ExtendWith(OutputCaptureExtension.class)
+@Tag("slow")
 class CachesBesidePlainSpringTest {
 
     private static final String ON = "redislock.single-flight-caches=*";

@@ -19,6 +19,7 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.RedisCluster;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
@@ -32,6 +33,7 @@ import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactor
 
 /** The factory stops after an attempt to connect has chosen its event loops. Lettuce never ends such an attempt. */
 @SuppressWarnings("deprecation") // setPassword serves every topology
+@Tag("slow")
 class FactoryRestartWhileConnectingTest {
 
     enum Topology { STANDALONE, SENTINEL, CLUSTER, STATIC }

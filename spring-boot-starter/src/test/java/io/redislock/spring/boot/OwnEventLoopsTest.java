@@ -27,6 +27,7 @@ import java.util.concurrent.locks.ReadWriteLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -80,6 +81,7 @@ class OwnEventLoopsTest {
 
     @ParameterizedTest
     @EnumSource
+    @Tag("slow")
     void aRefreshDelaysCallsAndEndsOnlyTheThreadsOfTheLocks(Topology topology) {
         Refreshable scope = new Refreshable(start(topology));
         AtomicReference<Thread> last = new AtomicReference<>();

@@ -13,11 +13,13 @@ import io.redislock.testsupport.EmbeddedRedis;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 
 /** The application replaces the options of the factory's client while it runs. */
+@Tag("slow")
 class RenewedTrustTest {
 
     @Test

@@ -18,6 +18,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -34,6 +35,7 @@ class RunbookTest extends TransactionFixture {
     private static final String PATH = "/actuator/redislocks";
 
     @Test
+    @Tag("slow")
     void lockWithAStuckCommitIsFreedWithoutALostUpdate(CapturedOutput log) throws Exception {
         try (ConfigurableApplicationContext holder = instance("redislock.instance-name=bank-1",
                         "redislock.revoke-endpoint=true");
@@ -117,6 +119,7 @@ class RunbookTest extends TransactionFixture {
     }
 
     @Test
+    @Tag("slow")
     void revokingWorksDuringAnOutage() {
         try (EmbeddedRedis redis = EmbeddedRedis.start(); ConfigurableApplicationContext holder =
                 instance("redislock.revoke-endpoint=true", "spring.data.redis.url=" + redis.uri(),

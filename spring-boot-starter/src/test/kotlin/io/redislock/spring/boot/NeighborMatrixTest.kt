@@ -10,6 +10,7 @@ import kotlinx.coroutines.reactor.awaitSingle
 import kotlinx.coroutines.reactor.mono
 import kotlinx.coroutines.withTimeoutOrNull
 import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.springframework.boot.test.context.runner.ApplicationContextRunner
 import org.springframework.context.ApplicationContext
@@ -44,6 +45,7 @@ internal class NeighborMatrixTest {
     private val compared = AtomicInteger()
 
     @Test
+    @Tag("slow")
     fun besideEachPair() = verify(application(), Neighbor.combinations())
 
     @Test
