@@ -11,12 +11,10 @@ public interface LeaseClock {
     long nanoTime();
 
     /** The local wall clock in milliseconds: may step, but goes on while a virtual machine is suspended. */
-    default long wallMillis() {
-        return System.currentTimeMillis();
-    }
+    long wallMillis();
 
     /** The clocks of this machine. */
     static LeaseClock system() {
-        return System::nanoTime;
+        return SystemClock.INSTANCE;
     }
 }

@@ -14,6 +14,11 @@ public record ReactorTimers(LongSupplier nanos) implements Time {
     }
 
     @Override
+    public long wallMillis() {
+        return nanoTime() / 1_000_000;
+    }
+
+    @Override
     public Scheduler timers() {
         return Schedulers.parallel();
     }

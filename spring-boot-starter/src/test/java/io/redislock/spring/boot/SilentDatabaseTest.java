@@ -45,6 +45,11 @@ class SilentDatabaseTest extends TransactionFixture {
         }
 
         @Override
+        public long wallMillis() {
+            return System.currentTimeMillis();
+        }
+
+        @Override
         public Scheduler timers() {
             return Schedulers.parallel();
         }

@@ -11,7 +11,7 @@ import io.redislock.reactor.internal.lettuce.connection.HiddenField;
 import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
 import io.redislock.reactor.internal.lettuce.connection.SingleServer;
 import io.redislock.reactor.internal.store.KeyWatcher;
-import io.redislock.reactor.internal.time.Fallback;
+import io.redislock.reactor.internal.time.RetryPause;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.function.BooleanSupplier;
@@ -147,7 +147,7 @@ final class FollowingConnections implements Connections {
                     unwanted -> unwanted.close().subscribe(), null, () -> opener.apply(origin));
         }).doOnNext(made -> use(next, made)) // before retryWhen, which can drop a value
                 .doOnError(cause -> failed(next, cause))
-                .retryWhen(new Fallback(Time.SYSTEM, PAUSE, GRACE).retry());
+                .retryWhen(new RetryPause(Time.SYSTEM, PAUSE, GRACE).retry());
     }
 
     private synchronized void failed(Route tried, Throwable cause) {

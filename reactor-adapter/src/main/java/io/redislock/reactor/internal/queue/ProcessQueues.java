@@ -3,8 +3,8 @@ package io.redislock.reactor.internal.queue;
 import io.redislock.reactor.internal.holding.Closing;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.QueueStore;
-import io.redislock.reactor.internal.time.Fallback;
 import io.redislock.reactor.internal.time.Log;
+import io.redislock.reactor.internal.time.RetryPause;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -28,7 +28,7 @@ public final class ProcessQueues {
     final Time time;
     private final LockStore store;
     private final Closing closing;
-    private final Fallback withoutQueue;
+    private final RetryPause withoutQueue;
     private final String process;
     private final AtomicLong joins = new AtomicLong();
     private final AtomicInteger nodes = new AtomicInteger();
@@ -37,7 +37,7 @@ public final class ProcessQueues {
     public ProcessQueues(LockStore store, Closing closing, Time time) {
         this.store = store;
         this.closing = closing;
-        this.withoutQueue = new Fallback(time, QueueStore.LIFE);
+        this.withoutQueue = new RetryPause(time, QueueStore.LIFE);
         this.time = time;
         this.process = Long.toHexString(time.random().nextLong()) + '-';
     }

@@ -11,6 +11,11 @@ record SystemTime(boolean ofExpiries) implements Time {
     }
 
     @Override
+    public long wallMillis() {
+        return System.currentTimeMillis();
+    }
+
+    @Override
     public Scheduler timers() {
         return ofExpiries ? LibraryThreads.INSTANCE.expiry : LibraryThreads.INSTANCE.timer;
     }

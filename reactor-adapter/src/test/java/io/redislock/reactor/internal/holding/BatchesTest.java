@@ -52,6 +52,11 @@ class BatchesTest {
         }
 
         @Override
+        public long wallMillis() {
+            return timers.now(TimeUnit.MILLISECONDS);
+        }
+
+        @Override
         public Scheduler timers() {
             return timers;
         }

@@ -36,6 +36,11 @@ class ReentrantHoldersLincheckTest {
         }
 
         @Override
+        public long wallMillis() {
+            return 0;
+        }
+
+        @Override
         public Mono<Long> delay(Duration in) {
             return Mono.never();
         }

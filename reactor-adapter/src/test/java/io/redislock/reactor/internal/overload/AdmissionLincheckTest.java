@@ -137,6 +137,11 @@ class AdmissionLincheckTest {
         }
 
         @Override
+        public long wallMillis() {
+            return 0;
+        }
+
+        @Override
         public Scheduler timers() {
             return this;
         }

@@ -116,6 +116,11 @@ class SubscriptionsTest implements Subscriptions.Channels, KeyWatcher, Time {
     }
 
     @Override
+    public long wallMillis() {
+        return nanoTime() / 1_000_000;
+    }
+
+    @Override
     public Scheduler timers() {
         return timers;
     }

@@ -3,8 +3,8 @@ package io.redislock.reactor.internal.lettuce.cluster;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.lettuce.connection.Endpoint;
 import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
-import io.redislock.reactor.internal.time.Fallback;
 import io.redislock.reactor.internal.time.Log;
+import io.redislock.reactor.internal.time.RetryPause;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.Map;
@@ -36,7 +36,7 @@ final class AddressCheck {
     private final Function<Endpoint, Mono<StatefulRedisConnection<String, String>>> connecting;
     /** By address, the node that has last answered there, or else the first that was listed there. */
     private final Map<String, String> ids = new ConcurrentHashMap<>();
-    private final Map<String, Fallback> pauses = new ConcurrentHashMap<>();
+    private final Map<String, RetryPause> pauses = new ConcurrentHashMap<>();
     private final Set<String> running = ConcurrentHashMap.newKeySet();
 
     AddressCheck(ClusterNodes nodes, Map<String, PrimaryConnection> connections,
@@ -63,7 +63,7 @@ final class AddressCheck {
     void doubt(String address) {
         PrimaryConnection master = connections.get(address);
         StatefulRedisConnection<String, String> old = master == null ? null : master.connection();
-        Fallback pause = pauses.computeIfAbsent(address, first -> new Fallback(Time.SYSTEM, PAUSE, PAUSE));
+        RetryPause pause = pauses.computeIfAbsent(address, first -> new RetryPause(Time.SYSTEM, PAUSE, PAUSE));
         if (master == null || old == null || !master.isConnected() || pause.isOn() || !running.add(address)) {
             return;
         }

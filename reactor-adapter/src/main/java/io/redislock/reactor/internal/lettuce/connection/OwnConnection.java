@@ -36,7 +36,7 @@ public final class OwnConnection extends OwnConnections {
     private final String unusedKey;
     /** Created once, because each keeps the latency and the Sentinel reports of earlier attempts. */
     private final Mono<List<Endpoint>> endpoints;
-    private final Handoff handoff;
+    private final MaintenanceAddress maintenance;
     /** Refilled only when a primary is found, so that an address without one gets a single burst of connections. */
     private final AtomicInteger redials = new AtomicInteger(REDIALS);
 
@@ -49,7 +49,7 @@ public final class OwnConnection extends OwnConnections {
         this.client = client;
         this.uris = uris;
         this.unusedKey = unusedKey;
-        this.handoff = new Handoff(client, this::firstAddress);
+        this.maintenance = new MaintenanceAddress(client, this::firstAddress);
         this.endpoints = Flux.defer(() -> Flux.fromIterable(addresses()))
                 .map(uri -> new Endpoint(client, uri))
                 .collectList()
@@ -58,7 +58,8 @@ public final class OwnConnection extends OwnConnections {
 
     @Override
     public Mono<Connections> connecting(Consumer<StatefulRedisConnection<String, String>> onOpened) {
-        Consumer<StatefulRedisConnection<String, String>> opened = onOpened.andThen(made -> made.addListener(handoff));
+        Consumer<StatefulRedisConnection<String, String>> opened =
+                onOpened.andThen(made -> made.addListener(maintenance));
         Mono<PrimaryConnection> connected = first().doOnNext(opened).map(first -> {
             warnIfAddressIsUnknown();
             PrimaryConnection server = new PrimaryConnection(primary().doOnNext(opened), first.getOptions());
@@ -150,19 +151,19 @@ public final class OwnConnection extends OwnConnections {
     }
 
     private Mono<StatefulRedisConnection<String, String>> subscriber() {
-        return followingHandoff(Endpoint::forPubSub, firstOf(endpoint -> Stream.of(dial(endpoint.forPubSub()))));
+        return followingMaintenance(Endpoint::forPubSub, firstOf(endpoint -> Stream.of(dial(endpoint.forPubSub()))));
     }
 
     /** A second connection to the present primary. Asking the Sentinels again would triple the round trips. */
     private Mono<StatefulRedisConnection<String, String>> beside() {
-        return followingHandoff(UnaryOperator.identity(),
+        return followingMaintenance(UnaryOperator.identity(),
                 firstOf(endpoint -> Stream.of(endpoint.tryLastReported(unusedKey), dial(endpoint))));
     }
 
-    private Mono<StatefulRedisConnection<String, String>> followingHandoff(UnaryOperator<Endpoint> kind,
+    private Mono<StatefulRedisConnection<String, String>> followingMaintenance(UnaryOperator<Endpoint> kind,
             Mono<StatefulRedisConnection<String, String>> byName) {
         return Mono.defer(() -> {
-            Endpoint target = handoff.target();
+            Endpoint target = maintenance.target();
             return target == null ? byName : kind.apply(target).tryPrimary(unusedKey).onErrorResume(failure -> byName);
         });
     }

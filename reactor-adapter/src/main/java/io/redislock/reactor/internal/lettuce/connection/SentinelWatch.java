@@ -4,9 +4,9 @@ import io.lettuce.core.RedisURI;
 import io.lettuce.core.api.StatefulConnection;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.lettuce.connection.FailoverDetector.Step;
-import io.redislock.reactor.internal.time.Fallback;
 import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.RateLimit;
+import io.redislock.reactor.internal.time.RetryPause;
 import io.redislock.reactor.internal.time.Time;
 import java.net.SocketAddress;
 import java.time.Duration;
@@ -119,7 +119,7 @@ final class SentinelWatch {
 
         private final int index;
         private final RedisURI address;
-        private final Fallback pause = new Fallback(Time.SYSTEM, POLL, TIMEOUT);
+        private final RetryPause pause = new RetryPause(Time.SYSTEM, POLL, TIMEOUT);
         private final RateLimit warnings = new RateLimit(Time.SYSTEM, BETWEEN_WARNINGS, 1);
         private volatile boolean warned;
 

@@ -13,7 +13,7 @@ import io.redislock.reactor.internal.lettuce.command.StoreCommand.Purpose;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.lettuce.connection.StoreCall.Router;
 import io.redislock.reactor.internal.store.Answer;
-import io.redislock.reactor.internal.time.Fallback;
+import io.redislock.reactor.internal.time.RetryPause;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.List;
@@ -46,7 +46,7 @@ public final class Session implements Answer.Origin {
     private final Sinks.Empty<Void> ended = Sinks.empty();
     /** A server learns no new command while its socket lives, so one that it does not know is not tried again. */
     private final List<ConditionalDelete> candidates = new CopyOnWriteArrayList<>(ConditionalDelete.values());
-    private final Fallback trialPause = new Fallback(Time.SYSTEM, Duration.ofSeconds(1));
+    private final RetryPause trialPause = new RetryPause(Time.SYSTEM, Duration.ofSeconds(1));
     /** Scripts that the server lacks, and that no call is about to send. */
     private final Set<String> missingScripts = ConcurrentHashMap.newKeySet();
     private volatile @Nullable ConditionalDelete delete;

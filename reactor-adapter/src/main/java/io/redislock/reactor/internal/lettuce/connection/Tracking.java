@@ -11,7 +11,7 @@ import io.redislock.reactor.internal.lettuce.command.ReactiveApi;
 import io.redislock.reactor.internal.lettuce.command.RedisError;
 import io.redislock.reactor.internal.lettuce.pubsub.PubSub;
 import io.redislock.reactor.internal.store.KeyWatcher;
-import io.redislock.reactor.internal.time.Fallback;
+import io.redislock.reactor.internal.time.RetryPause;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.List;
@@ -115,7 +115,7 @@ final class Tracking implements PushListener {
                                 + (RedisError.of(refusal) == RedisError.DENIED ? ". Grant +client|tracking" : ""),
                                 connection))
                 .onErrorComplete(failure -> !connection.isOpen() || RedisError.of(failure) == RedisError.UNSUPPORTED)
-                .retryWhen(new Fallback(Time.SYSTEM, FIRST_PAUSE).retry())
+                .retryWhen(new RetryPause(Time.SYSTEM, FIRST_PAUSE).retry())
                 .takeUntilOther(sessionEnd.get());
     }
 

@@ -10,8 +10,8 @@ import io.redislock.reactor.internal.lettuce.command.ReplyType;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.Subscriptions;
-import io.redislock.reactor.internal.time.Fallback;
 import io.redislock.reactor.internal.time.Log;
+import io.redislock.reactor.internal.time.RetryPause;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.HexFormat;
@@ -25,13 +25,14 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
- * Pub/Sub on one server, for as long as its main connection goes without tracking. A {@link Subscriber} that fails is
- * replaced after a pause, and waiters poll meanwhile. Publishing goes on, because other processes may be listening.
- * After a refusal it waits for a subscriber that works, or each key's channel would get an entry in {@code ACL LOG}.
+ * Pub/Sub on one server, for as long as its main connection goes without tracking. A {@link PubSubConnection} that
+ * fails is replaced after a pause, and waiters poll meanwhile. Publishing goes on, because other processes may be
+ * listening. After a refusal it waits for a connection that works, or each key's channel would get an entry in
+ * {@code ACL LOG}.
  */
 public final class PubSub {
 
-    /** The pauses between subscribers keep growing until one has worked for this long. */
+    /** The pauses between connections keep growing until one has worked for this long. */
     private static final Duration STABLE = Duration.ofSeconds(3);
 
     private static final Log LOG = Log.of(PubSub.class);
@@ -47,7 +48,7 @@ public final class PubSub {
 
     private volatile Dialect dialect = Dialect.CLASSIC;
     private volatile boolean publishing;
-    private volatile @Nullable Subscriber subscriber;
+    private volatile @Nullable PubSubConnection latest;
     private volatile @Nullable Subscriptions subscriptions;
     private volatile Mono<Void> closed = Mono.empty();
     private volatile @Nullable String whyUntracked;
@@ -83,7 +84,7 @@ public final class PubSub {
                     dialect = Dialect.CLASSIC;
                     return listen(main);
                 });
-        Fallback polling = new Fallback(Time.SYSTEM);
+        RetryPause polling = new RetryPause(Time.SYSTEM);
         Disposable started = preferred.flatMap(working -> Time.SYSTEM.delay(STABLE))
                 .doOnError(this::failed)
                 .retryWhen(polling.retry())
@@ -93,9 +94,10 @@ public final class PubSub {
     }
 
     private Flux<Subscriptions> listen(RedisReactiveCommands<String, String> main) {
-        return Flux.usingWhen(connecting.map(connection -> subscriber = new Subscriber(
+        return Flux.usingWhen(connecting.map(connection -> latest = new PubSubConnection(
                         (StatefulRedisPubSubConnection<String, String>) connection, main, dialect, sender, unusedKey,
-                        watcher, keys)), Subscriber::listen, ended -> Mono.fromRunnable(() -> closed = ended.close()))
+                        watcher, keys)),
+                        PubSubConnection::listen, ended -> Mono.fromRunnable(() -> closed = ended.close()))
                 .doOnNext(this::connected);
     }
 
@@ -124,7 +126,7 @@ public final class PubSub {
     /** The server has refused a script that publishes, and has run the same without publishing. */
     public void scriptRefused(Throwable refusal) {
         publishing = false;
-        Subscriber present = subscriber;
+        PubSubConnection present = latest;
         if (present != null) {
             present.fail(refusal);
         }

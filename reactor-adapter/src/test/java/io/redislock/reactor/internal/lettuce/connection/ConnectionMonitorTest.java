@@ -49,6 +49,11 @@ class ConnectionMonitorTest {
             }
 
             @Override
+            public long wallMillis() {
+                return clock.now(TimeUnit.MILLISECONDS);
+            }
+
+            @Override
             public Scheduler timers() {
                 return clock;
             }

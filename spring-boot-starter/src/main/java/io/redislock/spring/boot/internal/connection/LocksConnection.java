@@ -4,8 +4,8 @@ import io.lettuce.core.RedisException;
 import io.redislock.Outage;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.store.Outages;
-import io.redislock.reactor.internal.time.Fallback;
 import io.redislock.reactor.internal.time.Log;
+import io.redislock.reactor.internal.time.RetryPause;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
 import java.time.Duration;
@@ -148,7 +148,7 @@ public final class LocksConnection {
         return builder.connect()
                 .doOnNext(locks -> connected(locks, start)) // before retryWhen, which can drop it on a cancel
                 .doOnError(this::failed)
-                .retryWhen(new Fallback(Time.SYSTEM, FIRST_RETRY, LONGEST_RETRY).retry())
+                .retryWhen(new RetryPause(Time.SYSTEM, FIRST_RETRY, LONGEST_RETRY).retry())
                 .subscribe();
     }
 

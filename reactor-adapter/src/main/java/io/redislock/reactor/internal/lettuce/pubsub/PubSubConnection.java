@@ -32,7 +32,7 @@ import reactor.core.publisher.Sinks;
  * <p>A process in the queue depends on messages, so it keeps checking that it hears its own, from a script on the main
  * connection. A permission can be revoked, and some services accept what a script publishes and deliver nothing.
  */
-final class Subscriber extends RedisPubSubAdapter<String, String>
+final class PubSubConnection extends RedisPubSubAdapter<String, String>
         implements Subscriptions.Channels, RedisConnectionStateListener {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
@@ -58,8 +58,9 @@ final class Subscriber extends RedisPubSubAdapter<String, String>
     private volatile Sinks.Empty<Void> echo = Sinks.empty();
 
     /** @param sender the text of this process's own messages */
-    Subscriber(StatefulRedisPubSubConnection<String, String> connection, RedisReactiveCommands<String, String> main,
-            Dialect dialect, String sender, String unusedKey, KeyWatcher watcher, Predicate<String> keys) {
+    PubSubConnection(StatefulRedisPubSubConnection<String, String> connection,
+            RedisReactiveCommands<String, String> main, Dialect dialect, String sender, String unusedKey,
+            KeyWatcher watcher, Predicate<String> keys) {
         this.connection = connection;
         this.redis = ReactiveApi.ofPubSub(connection);
         this.main = main;

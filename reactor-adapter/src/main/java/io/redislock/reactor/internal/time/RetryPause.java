@@ -9,7 +9,7 @@ import reactor.util.retry.Retry;
  *
  * <p>What needs a command of its own to be tried uses {@link #retry}. What the next call can try asks {@link #isOn}.
  */
-public final class Fallback {
+public final class RetryPause {
 
     private static final Duration FIRST_PAUSE = Duration.ofMillis(100);
     /** Redis merges equal refusals into one entry of {@code ACL LOG} if they are less than a minute apart. */
@@ -23,15 +23,15 @@ public final class Fallback {
     private volatile long pauseNanos;
     private volatile long endNanos;
 
-    public Fallback(Time time) {
+    public RetryPause(Time time) {
         this(time, FIRST_PAUSE);
     }
 
-    public Fallback(Time time, Duration firstPause) {
+    public RetryPause(Time time, Duration firstPause) {
         this(time, firstPause, LONGEST_PAUSE);
     }
 
-    public Fallback(Time time, Duration firstPause, Duration longestPause) {
+    public RetryPause(Time time, Duration firstPause, Duration longestPause) {
         this.time = time;
         this.firstNanos = firstPause.toNanos();
         this.longestNanos = longestPause.toNanos();

@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  * {@code MOVING}, but the name leads to the old node for some seconds more, which sends each new connection away again.
  * The connections that do not survive a move are therefore opened at the new address, for as long as the notice lasts.
  */
-final class Handoff implements PushListener {
+final class MaintenanceAddress implements PushListener {
 
     private record Notice(Endpoint target, long endNanos) {
     }
@@ -26,7 +26,7 @@ final class Handoff implements PushListener {
     private final Supplier<RedisURI> settings;
     private volatile @Nullable Notice last;
 
-    Handoff(RedisClient client, Supplier<RedisURI> settings) {
+    MaintenanceAddress(RedisClient client, Supplier<RedisURI> settings) {
         this.client = client;
         this.settings = settings;
     }
@@ -44,7 +44,7 @@ final class Handoff implements PushListener {
         }
     }
 
-    /** {@code null} unless a handoff is under way. */
+    /** {@code null} unless a notice is in force. */
     @Nullable Endpoint target() {
         Notice notice = last;
         return notice != null && notice.endNanos - Time.SYSTEM.nanoTime() > 0 ? notice.target : null;

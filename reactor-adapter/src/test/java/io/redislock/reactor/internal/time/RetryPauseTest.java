@@ -11,10 +11,10 @@ import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 import reactor.test.scheduler.VirtualTimeScheduler;
 
-class FallbackTest {
+class RetryPauseTest {
 
     private final VirtualTimeScheduler timers = VirtualTimeScheduler.create();
-    private final Fallback fallback = new Fallback(new Time() {
+    private final RetryPause retryPause = new RetryPause(new Time() {
         @Override
         public Scheduler timers() {
             return timers;
@@ -24,40 +24,45 @@ class FallbackTest {
         public long nanoTime() {
             return timers.now(TimeUnit.NANOSECONDS);
         }
+
+        @Override
+        public long wallMillis() {
+            return timers.now(TimeUnit.MILLISECONDS);
+        }
     });
 
     @Test
     void isOnFromAFailureToTheEndOfItsPause() {
-        assertThat(fallback.isOn()).isFalse();
+        assertThat(retryPause.isOn()).isFalse();
 
-        assertThat(fallback.failed()).hasMillis(100);
+        assertThat(retryPause.failed()).hasMillis(100);
         timers.advanceTimeBy(Duration.ofMillis(99));
-        assertThat(fallback.isOn()).isTrue();
-        assertThat(fallback.failed()).as("a failure during the pause").hasMillis(1);
+        assertThat(retryPause.isOn()).isTrue();
+        assertThat(retryPause.failed()).as("a failure during the pause").hasMillis(1);
         timers.advanceTimeBy(Duration.ofMillis(1));
-        assertThat(fallback.isOn()).isFalse();
+        assertThat(retryPause.isOn()).isFalse();
     }
 
     @Test
     void pausesGrowToHalfAMinuteAndShrinkAfterASuccess() {
         Duration pause = Duration.ZERO;
         for (int failure = 0; failure < 100; failure++) {
-            pause = fallback.failed();
+            pause = retryPause.failed();
             assertThat(pause).isBetween(Duration.ofMillis(100), Duration.ofSeconds(30));
             timers.advanceTimeBy(pause);
         }
         assertThat(pause).isGreaterThan(Duration.ofSeconds(22));
 
-        fallback.succeeded();
+        retryPause.succeeded();
 
-        assertThat(fallback.failed()).hasMillis(100);
+        assertThat(retryPause.failed()).hasMillis(100);
     }
 
     @Test
     void retriesSeldomButWithoutEndUntilItIsCancelled() {
         AtomicInteger tries = new AtomicInteger();
         Disposable trying = Mono.error(IllegalStateException::new).doFirst(tries::incrementAndGet)
-                .retryWhen(fallback.retry()).subscribe();
+                .retryWhen(retryPause.retry()).subscribe();
 
         timers.advanceTimeBy(Duration.ofHours(1));
         int inAnHour = tries.get();

@@ -29,7 +29,7 @@ import reactor.core.publisher.Mono;
 
 /** A managed service moves its clients to another node, while its name still leads to the old one. */
 @Tag("slow")
-class HandoffTest {
+class MaintenanceAddressTest {
 
     @RegisterExtension
     final Deployment deployment = new Deployment();
