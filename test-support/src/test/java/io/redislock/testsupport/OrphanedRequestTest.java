@@ -4,9 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Requests that reach the server late, when their client has long been gone. */
+@Tag("slow")
 class OrphanedRequestTest extends ProxiedServer {
 
     @Test

@@ -8,6 +8,7 @@ import io.redislock.reactor.internal.work.GuardedWork;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.reactor.support.LoggedLines;
 import io.redislock.reactor.support.VirtualLocks;
+import io.redislock.testsupport.Rounds;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -132,7 +133,7 @@ class PublisherWorkTest {
     @Test
     @Tag("thorough")
     void finishingWorkThatBeginsDuringACancelKeepsTheEnclosingLock() {
-        for (int round = 0; round < 20_000; round++) {
+        for (int round = 0; round < Rounds.of(20_000); round++) {
             RedisLock outer = locks.acquire("outer" + round).block();
             RedisLock inner = locks.acquire("inner" + round).block();
             Sinks.One<RedisLock> grant = Sinks.one();

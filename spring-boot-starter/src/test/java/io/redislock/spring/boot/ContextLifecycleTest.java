@@ -14,6 +14,7 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisServer;
 import org.awaitility.Awaitility;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.context.ConfigurableApplicationContext;
@@ -97,6 +98,7 @@ class ContextLifecycleTest {
     }
 
     @Test
+    @Tag("slow")
     void locksThatTheApplicationClosesStayClosed() {
         runner.run(context -> {
             ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);

@@ -68,6 +68,7 @@ class FactoryRestartTest {
     }
 
     @Test
+    @Tag("slow")
     void cluster() {
         try (RedisCluster cluster = RedisCluster.start(3, 0)) {
             followsNewPasswords(Contexts.runner().withPropertyValues(
@@ -153,6 +154,7 @@ class FactoryRestartTest {
     }
 
     @Test
+    @Tag("slow")
     void aWrongPasswordIsNamedUntilTheNextRestartCorrectsIt() {
         try (EmbeddedRedis guarded = EmbeddedRedis.start("requirepass right")) {
             Contexts.runner().withPropertyValues("spring.data.redis.url=redis://:right@127.0.0.1:" + guarded.port())

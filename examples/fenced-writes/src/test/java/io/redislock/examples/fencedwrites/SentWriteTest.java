@@ -14,6 +14,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 
@@ -21,6 +22,7 @@ import reactor.core.publisher.Mono;
  * {@code withLock} cancels the work when the lease is lost, but cannot call back what was sent. Something stands
  * between A and the table, say a queue, and hands on what A has sent when another holder has long written.
  */
+@Tag("slow")
 class SentWriteTest {
 
     private static final Duration LONGEST = Duration.ofSeconds(20);

@@ -32,6 +32,7 @@ import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.AfterAll
 import org.junit.jupiter.api.AfterEach
 import org.junit.jupiter.api.BeforeAll
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import reactor.core.publisher.Mono
 
@@ -99,6 +100,7 @@ internal class ChaptersTest {
     }
 
     @Test
+    @Tag("slow")
     fun longTaskIsNotStartedWhileSomebodyElseIsAtIt() = runTest {
         here.withLockAndAwait("long-task") {
             assertThat(ByHand(elsewhere, story).longTask()).isEqualTo("not started: the lock is busy")

@@ -13,6 +13,7 @@ import io.redislock.LockLostException;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Mono;
@@ -67,6 +68,7 @@ class CheckpointedImportTest {
     }
 
     @Test
+    @Tag("slow")
     void aBatchMayTakeLongerThanTheLease() {
         LockOptions shortLease = CheckpointedImport.RENEWED.expiry(OnRedis.SHORT_LEASE);
         CheckpointedImport slow = importIn("A", on.a(), shortLease, batch -> batch == 2

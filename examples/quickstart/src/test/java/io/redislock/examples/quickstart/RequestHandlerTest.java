@@ -8,9 +8,11 @@ import io.redislock.examples.quickstart.RequestHandler.Response;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 
+@Tag("slow")
 class RequestHandlerTest {
 
     @Test
