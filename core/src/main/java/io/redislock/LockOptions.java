@@ -247,7 +247,8 @@ public final class LockOptions {
     /**
      * Lets work that has begun run to its end under the lock when the call is cancelled. Its values are then discarded
      * and its error is logged. A cancel still ends the wait for the lock, and a lost lock still cancels the work.
-     * Without this option a cancel cancels the work. It has no effect on {@code acquire}.
+     * Without this option a cancel cancels the work. It affects a lock from {@code acquire} only within
+     * {@code RedisLock.usingWhen}.
      *
      * <p>Not for endless streams: after a cancel they run without backpressure until the maximum hold.
      *

@@ -30,7 +30,8 @@ public sealed abstract class RedisLockException extends RuntimeException
      * the work does not pass it.
      *
      * <pre>{@code
-     * locks.withLock("import", locks.defaults().noWait(), lock -> importAll()).onErrorComplete(busy());
+     * locks.withLock("import", locks.defaults().noWait().finishOnCancel(), lock -> importAll())
+     *         .onErrorComplete(busy());
      * }</pre>
      *
      * <p>It describes the one call that it directly follows: after {@code first.then(second)} or a retry, earlier work
