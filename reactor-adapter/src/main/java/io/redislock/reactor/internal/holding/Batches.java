@@ -144,7 +144,7 @@ final class Batches {
                     failure -> signal(() -> outcome.tryEmitError(failure))));
         }
 
-        /** The answer arrives in the trace of whoever has sent the batch. */
+        /** Restores this command's own trace: the answer arrives in the trace of the call that sent the batch. */
         void signal(Runnable step) {
             Steps.run(CallerTrace.bound(context, step));
         }

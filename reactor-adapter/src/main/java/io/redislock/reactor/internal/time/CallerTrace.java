@@ -28,7 +28,7 @@ public final class CallerTrace {
     private static final AtomicBoolean FOUND = new AtomicBoolean();
 
     /** Captured on a thread that has no trace, when the first caller has shown that there is an agent. */
-    private static volatile @Nullable CallerTrace nobody;
+    private static volatile @Nullable CallerTrace empty;
 
     private final Runnable wrapped;
 
@@ -40,7 +40,7 @@ public final class CallerTrace {
     public static @Nullable CallerTrace capture() {
         CallerTrace present = ofPresentThread();
         if (present != null && !FOUND.get() && FOUND.compareAndSet(false, true)) {
-            LibraryThreads.INSTANCE.elsewhere(() -> nobody = ofPresentThread());
+            LibraryThreads.INSTANCE.elsewhere(() -> empty = ofPresentThread());
         }
         return present;
     }
@@ -58,7 +58,7 @@ public final class CallerTrace {
     /** That of the call with this context, or an empty one if it is no call's; {@code null} without an agent. */
     public static @Nullable CallerTrace of(ContextView context) {
         CallerTrace own = context.getOrDefault(CallerTrace.class, null);
-        return own != null || nobody == null || ofPresentThread() == null ? own : nobody; // hooks can be removed
+        return own != null || empty == null || ofPresentThread() == null ? own : empty; // hooks can be removed
     }
 
     /** Makes a step of the call with this context {@link #run} in its trace. */

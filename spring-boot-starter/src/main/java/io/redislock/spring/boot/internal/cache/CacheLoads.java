@@ -18,7 +18,7 @@ import reactor.core.publisher.Mono;
  *
  * <p>Without this library, a caller that misses after an eviction runs its own loader, and so sees the change that the
  * eviction was for. If it waited for a load that began earlier, it would get the old value. An eviction therefore
- * deletes the entry's lock, whoever holds it, and an intact lock tells the holder that its value is still current:
+ * deletes the entry's lock, even another instance's. An intact lock tells the holder that its value is still current:
  *
  * <pre>
  *   instance A   locks -- reads the old row ------------------- lock is gone: only its own caller gets the value
@@ -26,7 +26,8 @@ import reactor.core.publisher.Mono;
  * </pre>
  *
  * <p>An eviction does not wait for that deletion, since it may run on an event loop. A load on the same instance is
- * told directly. Clearing a cache reaches only those, because nobody knows which entries other instances are loading.
+ * told directly. Clearing a cache reaches only such local loads, because an instance does not know which entries the
+ * others are loading.
  */
 public final class CacheLoads {
 

@@ -31,7 +31,7 @@ import reactor.util.context.ContextView;
  * One subscription to a transactional method under a lock. Holds the lock until the transaction has ended.
  *
  * <p><b>The problem.</b> When the work is cancelled, the next holder must not start while this transaction can still
- * write. But Spring signals nothing after a cancel, so nobody would know when its rollback is done. Waiting for
+ * write. But Spring signals nothing after a cancel, so the end of its rollback cannot be observed. Waiting for
  * {@code afterCompletion} would not do: Spring never calls it for a transaction that is cancelled while it begins, or
  * while it is suspended by {@code REQUIRES_NEW}.
  *
