@@ -98,6 +98,16 @@ class WaitingPolicyTest {
     }
 
     @Test
+    void aReleaseReachesAnotherProcessWithoutAPause() {
+        Call holder = call(one, WAIT, 100);
+        pass(10);
+        Call waiter = call(two, PATIENT, 0);
+        pass(200);
+
+        assertThat(waiter.granted - holder.granted - 100 * MILLI).isBetween(0L, world.scenario.roundTrips(2));
+    }
+
+    @Test
     void fruitlessChangesSlowDown() {
         holdFor(9_000);
         Call waiter = call(unqueued, WAIT, 0);

@@ -27,6 +27,7 @@ final class Lane {
     private static final Scheduler TIMER = Schedulers.newSingle("fault-proxy-timer", true);
 
     private final EventLoop loop;
+    private final Scheduler timer;
     private final BooleanSupplier blocked;
     private final Supplier<Duration> delay;
     private final Queue<Chunk> chunks = new ArrayDeque<>();
@@ -38,7 +39,12 @@ final class Lane {
     private @Nullable Disposable wakeUp;
 
     Lane(EventLoop loop, BooleanSupplier blocked, Supplier<Duration> delay) {
+        this(loop, TIMER, blocked, delay);
+    }
+
+    Lane(EventLoop loop, Scheduler timer, BooleanSupplier blocked, Supplier<Duration> delay) {
         this.loop = loop;
+        this.timer = timer;
         this.blocked = blocked;
         this.delay = delay;
     }
@@ -55,12 +61,12 @@ final class Lane {
 
     /** Takes over the reference to the bytes. */
     void arrived(ByteBuf bytes) {
-        chunks.add(new Chunk(bytes, System.nanoTime()));
+        chunks.add(new Chunk(bytes, now()));
         drain();
     }
 
     void ended() {
-        chunks.add(new Chunk(null, System.nanoTime()));
+        chunks.add(new Chunk(null, now()));
         drain();
     }
 
@@ -77,7 +83,7 @@ final class Lane {
     /** Ends {@link #shut} after this time. */
     void openIn(Duration time) {
         shut = false;
-        notBefore = System.nanoTime() + time.toNanos();
+        notBefore = now() + time.toNanos();
         drain();
     }
 
@@ -104,7 +110,7 @@ final class Lane {
         }
         boolean written = false;
         for (Chunk next = chunks.peek(); next != null; next = chunks.peek()) {
-            long wait = timeOf(next) - System.nanoTime();
+            long wait = timeOf(next) - now();
             if (wait > 0) {
                 wakeUpIn(wait);
                 break;
@@ -129,10 +135,15 @@ final class Lane {
         return hold == null || due - hold > 0 ? due : hold;
     }
 
+    /** In nanoseconds, a scheduler reads the monotonic clock. */
+    private long now() {
+        return timer.now(TimeUnit.NANOSECONDS);
+    }
+
     private void wakeUpIn(long nanos) {
         if (wakeUp != null) {
             wakeUp.dispose();
         }
-        wakeUp = TIMER.schedule(() -> loop.execute(this::drain), nanos, TimeUnit.NANOSECONDS);
+        wakeUp = timer.schedule(() -> loop.execute(this::drain), nanos, TimeUnit.NANOSECONDS);
     }
 }

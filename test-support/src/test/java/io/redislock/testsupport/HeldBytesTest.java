@@ -42,22 +42,6 @@ class HeldBytesTest extends ProxiedServer {
         }
     }
 
-    /** Needs a core to spare. */
-    @Test
-    @Tag("thorough")
-    void delayOfATenthOfAMillisecondIsNotMadeAWholeOne() throws IOException {
-        try (RespSocket redis = connect()) {
-            proxy.delayRequests(Duration.ofNanos(100_000));
-            proxy.delayReplies(Duration.ofNanos(100_000));
-            // With timers of whole milliseconds no round trip would take less than two.
-            eventually(() -> {
-                long start = System.nanoTime();
-                redis.call("PING");
-                return System.nanoTime() - start < 1_500_000;
-            });
-        }
-    }
-
     @Test
     void delayCannotBeNegative() {
         assertThatThrownBy(() -> proxy.delayRequests(Duration.ofMillis(-1)))

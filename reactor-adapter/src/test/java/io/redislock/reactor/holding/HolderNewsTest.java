@@ -11,7 +11,6 @@ import io.redislock.LockState;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.EventLog;
-import io.redislock.reactor.support.Latencies;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
 import java.time.Duration;
@@ -95,29 +94,18 @@ class HolderNewsTest {
         FIXTURE.redis().del(key);
     }
 
-    @Test
-    void lossIsToldAtOnce() {
-        Latencies deleted = new Latencies();
-        Latencies takenOver = new Latencies();
-        for (int round = 0; round < 20; round++) {
-            RedisLock lock = acquire(locks, HELD);
-            long start = System.nanoTime();
-            FIXTURE.redis().del(key);
-            assertThat(lock.lost().block(Await.PATIENCE)).isEqualTo(DELETED);
-            deleted.since(start);
+    /** The notification comes before the first reply, and the answer to the check before the second. */
+    @ParameterizedTest
+    @MethodSource("losses")
+    void lossIsKnownWithinTwoRoundTrips(LockLoss reason, BiConsumer<RedisCommands<String, String>, String> by) {
+        RedisLock lock = acquire(locks, HELD);
+        LocksFixture.settle(locks, "unused");
 
-            lock = acquire(locks, HELD);
-            start = System.nanoTime();
-            FIXTURE.redis().set(key, "stranger");
-            assertThat(lock.lost().block(Await.PATIENCE)).isEqualTo(TAKEN_OVER);
-            takenOver.since(start);
-            FIXTURE.redis().del(key);
-        }
+        by.accept(FIXTURE.redis(), key);
+        LocksFixture.settle(locks, "unused");
 
-        deleted.print("From a foreign DEL to the holder's loss");
-        takenOver.print("From a foreign SET to the holder's loss");
-        assertThat(deleted.median()).isLessThan(Duration.ofSeconds(1));
-        assertThat(takenOver.median()).isLessThan(Duration.ofSeconds(1));
+        assertThat(lock.loss()).contains(reason);
+        FIXTURE.redis().del(key);
     }
 
     static Stream<Arguments> harmless() {

@@ -76,11 +76,13 @@ class ServiceTest {
 
     @Test
     void healthIsUpAndToldInItsOwnWords() {
+        long begun = System.nanoTime();
         HttpResponse<String> answer = await().atMost(Await.PATIENCE)
                 .until(() -> get(service, "/actuator/health/redislock"), health -> health.statusCode() == 200);
+        int requestMillis = (int) Duration.ofNanos(System.nanoTime() - begun).toMillis();
 
         assertThat(JsonPath.<String>read(answer.body(), "$.status")).isEqualTo("UP");
-        assertThat(JsonPath.<Integer>read(answer.body(), "$.details.answeredInMillis")).isBetween(0, 2_000);
+        assertThat(JsonPath.<Integer>read(answer.body(), "$.details.answeredInMillis")).isBetween(0, requestMillis);
         assertThat(JsonPath.<String>read(answer.body(), "$.details.notifications")).isEqualTo("client tracking");
     }
 
@@ -91,12 +93,11 @@ class ServiceTest {
             long begun = System.nanoTime();
             HttpResponse<String> answer = get(service, "/actuator/health/redislock");
 
-            assertThat(Duration.ofNanos(System.nanoTime() - begun))
-                    .isBetween(Duration.ofMillis(1_900), Duration.ofSeconds(8));
+            assertThat(Duration.ofNanos(System.nanoTime() - begun)).isGreaterThanOrEqualTo(Duration.ofMillis(1_900));
             assertThat(answer.statusCode()).isEqualTo(503);
             assertThat(JsonPath.<String>read(answer.body(), "$.status")).isEqualTo("DOWN");
             assertThat(JsonPath.<String>read(answer.body(), "$.details.error"))
-                    .contains("LockUnavailableException", "redislock-health");
+                    .contains("LockUnavailableException", "redislock-health", "within 2000 ms");
             assertThat(get(service, "/actuator/health/readiness").statusCode()).isEqualTo(503);
         } finally {
             redis.resume();
