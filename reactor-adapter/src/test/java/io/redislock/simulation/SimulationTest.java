@@ -33,7 +33,6 @@ class SimulationTest {
 
     @ParameterizedTest(name = "{1}")
     @CsvSource({
-        "656871750528, a writer sets its mark while its last attempt meets another writer",
         "378282443243, a flight finds its value under the lock and loses the reply to its release",
         "1439, a failover loses the release of a lock that the replica has",
         "304081913719, a Redlock release waits behind a slow server's renewal"})

@@ -34,6 +34,16 @@ class OwnerTokensTest {
     }
 
     @Test
+    void siblingsShareTheRandomPart() {
+        OwnerTokens own = new OwnerTokens(new SecureRandom());
+        String token = own.next().value();
+
+        assertThat(OwnerTokens.hasSiblingOf(token, "readers " + own.next().value())).isTrue();
+        assertThat(OwnerTokens.hasSiblingOf(token, new OwnerTokens(new SecureRandom()).next().value())).isFalse();
+        assertThat(OwnerTokens.hasSiblingOf("chosen", "chosen")).isFalse();
+    }
+
+    @Test
     void tokenIsTheDrawnBytesAndThenTheCount() {
         OwnerTokens known = new OwnerTokens(new SecureRandom() {
             @Override

@@ -3,20 +3,25 @@ package io.redislock.reactor.holding;
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.LockState;
+import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.StoreLocks;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.Replicated;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.support.FaultyLockStore.Fault;
+import io.redislock.reactor.support.SuspendableClock;
 import io.redislock.reactor.support.VirtualLocks;
 import io.redislock.test.internal.ReactorClock;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.publisher.Mono;
 
@@ -81,6 +86,91 @@ class ReplicatedLeaseTest {
 
         assertThat(call).isCompletedExceptionally();
         assertThat(virtual.store.value("key")).isEmpty();
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"DELETED", "TAKEN_OVER"})
+    void grantThatTheNewPrimaryLacksIsRefused(LockLoss loss) {
+        CompletableFuture<RedisLock> call = interruptedAfter(SECOND.dividedBy(2));
+        virtual.store.flush();
+        if (loss == LockLoss.TAKEN_OVER) {
+            virtual.store.put("key", "another", null);
+        }
+        Optional<String> onTheNewPrimary = virtual.store.value("key");
+
+        virtual.pass(SECOND);
+
+        assertUnavailable(call, "it was lost (" + loss + ")");
+        assertThat(virtual.store.value("key")).isEqualTo(onTheNewPrimary);
+    }
+
+    @Test
+    void grantThatCannotBeCheckedAfterAReconnectIsReleased() {
+        CompletableFuture<RedisLock> call = interruptedAfter(SECOND.dividedBy(2));
+        virtual.store.faults(Fault.REFUSED);
+
+        virtual.pass(SECOND);
+
+        assertUnavailable(call, "while waiting for replicas: refused");
+        assertThat(virtual.store.value("key")).isEmpty();
+    }
+
+    @Test
+    void reconnectInTheLastMillisecondReleasesWithoutACheck() {
+        CompletableFuture<RedisLock> call = interruptedAfter(SECOND.minusNanos(500_000));
+
+        virtual.pass(SECOND);
+
+        assertUnavailable(call, "while waiting for replicas");
+        assertThat(virtual.store.prolongations()).isZero();
+        assertThat(virtual.store.value("key")).isEmpty();
+    }
+
+    /** As after a suspension of the machine, when the reply is read before any timer has fired. */
+    @Test
+    void acknowledgementAfterTheDeadlineGrantsNothing() {
+        SuspendableClock clock = new SuspendableClock();
+        ReactiveRedisLocks suspended = StoreLocks.on(store, clock, OPTIONS);
+        replicas = Mono.fromRunnable(() -> clock.suspendFor(OPTIONS.expiry()));
+
+        assertUnavailable(suspended.acquire("key").toFuture(), "it was lost (EXPIRED)");
+        assertThat(virtual.store.value("key")).isEmpty();
+        suspended.close().subscribe();
+    }
+
+    @Test
+    void extensionThatFindsTheKeyGoneDoesNotWaitForReplicas() {
+        RedisLock lock = locks.acquire("key", OPTIONS).block();
+        replicas = Mono.never();
+        virtual.store.flush();
+
+        assertThat(lock.extend(Duration.ofHours(1)).toFuture()).isCompletedWithValue(false);
+        assertThat(lock.loss()).contains(LockLoss.DELETED);
+    }
+
+    @Test
+    void extensionThatIsAnsweredAfterTheDeadlineIsUndoneWithoutReplicas() {
+        RedisLock lock = locks.acquire("key", OPTIONS).block();
+        virtual.pass(lock.remaining().minusMillis(100));
+        replicas = Mono.never();
+        virtual.store.latency(Duration.ofMillis(200));
+        CompletableFuture<Boolean> extended = lock.extend(Duration.ofHours(1)).toFuture();
+
+        virtual.pass(Duration.ofMillis(200));
+
+        assertThat(extended).isCompletedWithValue(false);
+        assertThat(virtual.store.value("key")).isEmpty();
+    }
+
+    private CompletableFuture<RedisLock> interruptedAfter(Duration delay) {
+        outcome = Replicated.INTERRUPTED;
+        replicas = Mono.delay(delay).then();
+        return locks.acquire("key", OPTIONS).toFuture();
+    }
+
+    private static void assertUnavailable(CompletableFuture<?> call, String reason) {
+        assertThat(call).failsWithin(Duration.ZERO).withThrowableThat().havingCause()
+                .isInstanceOf(LockUnavailableException.class).withMessageContaining(reason);
     }
 
     @Test

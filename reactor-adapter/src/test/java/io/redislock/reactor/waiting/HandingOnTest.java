@@ -29,6 +29,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
+import reactor.core.Disposable;
 import reactor.core.publisher.Sinks;
 
 import static org.assertj.core.api.Assertions.assertThat;
@@ -70,6 +71,7 @@ class HandingOnTest {
 
         private final Sinks.Empty<Void> work = Sinks.empty();
         private final LockOptions options;
+        private Disposable subscription;
         private RedisLock lock;
         private String outcome = "none";
         /** What the caller's code does when the call is over. */
@@ -80,7 +82,7 @@ class HandingOnTest {
         }
 
         Call begin() {
-            locks.withLock(KEY, options, held -> {
+            subscription = locks.withLock(KEY, options, held -> {
                 lock = held;
                 return work.asMono();
             }).doOnSuccess(nothing -> {
@@ -162,6 +164,48 @@ class HandingOnTest {
         assertThat(second.works()).isFalse();
         runTasks();
         assertThat(second.works()).isTrue();
+    }
+
+    @Test
+    void keyIsReleasedOnceWhenTheEventLoopStaysBlocked() {
+        String value = store.value(KEY).orElseThrow();
+        first.work.tryEmitEmpty();
+        virtual.pass(Duration.ofMillis(499));
+        assertThat(second.works()).isFalse();
+
+        virtual.pass(Duration.ofMillis(100));
+        assertThat(first.outcome).isEqualTo("done");
+        assertThat(second.works()).isTrue();
+        runTasks();
+
+        assertThat(store.releases()).isOne();
+        assertThat(store.value(KEY).orElseThrow()).isEqualTo(second.lock.value()).isNotEqualTo(value);
+    }
+
+    @Test
+    void keyIsReleasedWhenTheLastWaiterLeavesBeforeTheHandoff() {
+        first.work.tryEmitEmpty();
+        second.subscription.dispose();
+        runTasks();
+
+        assertThat(first.outcome).isEqualTo("done");
+        assertThat(second.lock).isNull();
+        assertThat(store.value(KEY)).isEmpty();
+    }
+
+    @Test
+    void leaseWhoseAcquisitionMayRunAgainIsNotHandedOn() {
+        first.end();
+        second.end();
+        store.faults(Fault.RESENT);
+        Call resent = new Call(OPTIONS).begin();
+        Call next = new Call(OPTIONS).begin();
+        String value = store.value(KEY).orElseThrow();
+
+        resent.end();
+
+        assertThat(next.lock.value()).isNotEqualTo(value);
+        next.end();
     }
 
     @Test

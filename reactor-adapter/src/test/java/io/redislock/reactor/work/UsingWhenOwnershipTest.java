@@ -20,6 +20,7 @@ import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
+import reactor.test.publisher.TestPublisher;
 
 /** Which locks {@link RedisLock#usingWhen} releases, and when. */
 class UsingWhenOwnershipTest {
@@ -143,6 +144,35 @@ class UsingWhenOwnershipTest {
             assertThat(call).isCompletedWithValue("a");
             assertThat(log.with("waits for itself")).isEmpty();
         }
+    }
+
+    @Test
+    void aHandleThatIsEmittedAfterTheCancelIsReleased() {
+        RedisLock earlier = locks.acquire("a").block();
+        TestPublisher<RedisLock> racing = TestPublisher.createNoncompliant(TestPublisher.Violation.DEFER_CANCELLATION);
+        heldDuring(racing.mono()).cancel(false);
+        assertThat(held()).isEqualTo("a");
+
+        racing.next(earlier);
+
+        assertThat(held()).isEmpty();
+    }
+
+    @Test
+    void aSingleGrantIsReleasedBesideAnEarlierHandle() {
+        RedisLock earlier = locks.acquire("a").block();
+
+        assertThat(heldDuring(locks.acquire("b").thenReturn(earlier))).isCompletedWithValue("ab");
+        assertThat(held()).isEmpty();
+    }
+
+    @Test
+    void aSingleObservedLockIsReleased() {
+        ObservationRegistry registry = ObservationRegistry.create();
+        registry.observationConfig().observationHandler(context -> true);
+
+        assertThat(heldDuring(new ObservedLocks(locks, registry).acquire("a"))).isCompletedWithValue("a");
+        assertThat(held()).isEmpty();
     }
 
     @Test
