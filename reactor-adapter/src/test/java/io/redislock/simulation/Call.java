@@ -125,14 +125,23 @@ final class Call {
         };
     }
 
-    /** The wait that the options allow. */
-    long patience() {
+    /** For how long it waits at least, if the key stays busy. */
+    long leastPatience() {
+        return patience(-options.jitter());
+    }
+
+    long mostPatience() {
+        return patience(options.jitter());
+    }
+
+    private long patience(double jitter) {
         long limit = options.waitAtMost().map(Duration::toNanos).orElse(NEVER);
-        long delay = options.retryDelay().toNanos();
+        long shortest = options.retryDelay().toNanos();
+        long delay = shortest;
         long longest = Math.max(delay, options.maxRetryDelay().toNanos());
         long sum = 0;
         for (long retry = 0; retry < options.maxRetries() && sum < limit; retry++) {
-            sum += delay;
+            sum += Math.max(shortest, Math.min(delay + (long) (delay * jitter), longest));
             delay = Math.min(2 * delay, longest);
         }
         return Math.min(sum, limit);

@@ -86,9 +86,9 @@ record CallDice(Scenario scenario, Dice dice) {
         return (key.startsWith("rw") || clashing) && !dice.oneIn(4) ? options.readLock() : options;
     }
 
-    /** Reactor's jitter cannot be seeded, so the delays themselves vary. */
     private LockOptions waiting() {
-        LockOptions options = LockOptions.defaults().jitter(0).retry(Long.MAX_VALUE, dice.millis(150, 300));
+        double jitter = scenario.has(Feature.JITTER) ? dice.oneOf(List.of(0.1, 0.5, 1.0)) : 0;
+        LockOptions options = LockOptions.defaults().jitter(jitter).retry(Long.MAX_VALUE, dice.millis(150, 300));
         if (sometimes(Feature.BACKOFFS)) {
             options = options.retry(dice.oneIn(2) ? Long.MAX_VALUE : dice.nextInt(6), dice.millis(10, 500))
                     .maxRetryDelay(dice.millis(50, 2_000)).commandTimeout(dice.millis(150, 2_000));

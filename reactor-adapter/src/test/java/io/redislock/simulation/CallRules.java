@@ -47,7 +47,7 @@ record CallRules(Scenario scenario, History history) {
                 + (call.options.maxRetries() == Long.MAX_VALUE ? 0 : call.options.maxRetries())
                 + (scenario.has(Feature.REDLOCK) ? call.keys.size() : 0); // a split vote is repeated
         // In a burst, even a call that does not wait may queue locally for one timeout.
-        long wait = Math.max(call.patience(), scenario.has(Feature.SURGE) ? timeout : 0);
+        long wait = Math.max(call.mostPatience(), scenario.has(Feature.SURGE) ? timeout : 0);
         long due = call.began + wait + commands * timeout;
         if (call.outer != null && call.outer.form == Form.LEADER && call.instance.closing < due) {
             due = Math.max(due, call.outer.workEnded); // a leader's job waits out the drain
@@ -68,7 +68,7 @@ record CallRules(Scenario scenario, History history) {
         boolean calm = history.isCalm(outermost(call).began, call.ended);
         boolean justified;
         if (call.error instanceof LockNotAcquiredException) {
-            justified = call.ended >= call.began + call.patience() - MOMENT;
+            justified = call.ended >= call.began + call.leastPatience() - MOMENT;
         } else if (call.error instanceof LockUnavailableException) {
             justified = !calm || scenario.has(Feature.MAX_PENDING)
                     || call.ended >= call.instance.closing + (isNestedInWork(call) ? call.instance.drain : 0);

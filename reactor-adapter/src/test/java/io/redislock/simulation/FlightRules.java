@@ -36,7 +36,8 @@ record FlightRules(Scenario scenario, History history) {
         }
         if (Math.min(call.ended, call.cancelled) > due) {
             history.violate(Rule.FLIGHT_IS_SHARED, due, call, "is left behind by the flight of " + computing);
-        } else if (call.cancelled == NEVER && call.missed + call.patience() > due && call.missed > computing.granted
+        } else if (call.cancelled == NEVER && call.missed + call.leastPatience() > due
+                && call.missed > computing.granted
                 && !(call.error instanceof LockLostException)
                 && (computing.workFailed ? call.error != Caller.WORK_FAILED : call.value != computing)) {
             history.violate(Rule.FLIGHT_IS_SHARED, call.ended, call, "has another outcome than " + computing);

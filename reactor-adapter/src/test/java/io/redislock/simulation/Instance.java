@@ -3,7 +3,6 @@ package io.redislock.simulation;
 import static io.redislock.simulation.EventLoop.NEVER;
 
 import io.redislock.LockListener;
-import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.StoreLocks;
 import io.redislock.reactor.internal.store.LockStore;
@@ -37,7 +36,7 @@ final class Instance implements LockListener {
         Scenario scenario = world.scenario;
         this.world = world;
         this.number = number;
-        this.machine = new Machine(world.loop, dice.split());
+        this.machine = new Machine(world.loop, dice.split(), scenario.has(Feature.JITTER));
         this.queues = number > 0 || !scenario.has(Feature.UNQUEUED) && !scenario.has(Feature.POLLING);
         Duration drainTimeout = dice.oneIn(4) ? Duration.ZERO : dice.millis(100, 5_000);
         this.drain = drainTimeout.toNanos();
@@ -47,8 +46,7 @@ final class Instance implements LockListener {
                 .toList();
         this.store = stores.size() == 1 ? stores.get(0) : new QuorumLockStore(stores, machine);
         this.locks = StoreLocks.on(store, machine, builder -> {
-            builder.listener(this).drainTimeout(drainTimeout).closeTimeout(CLOSE_TIMEOUT).maxPending(maxPending)
-                    .defaults(LockOptions.defaults().jitter(0));
+            builder.listener(this).drainTimeout(drainTimeout).closeTimeout(CLOSE_TIMEOUT).maxPending(maxPending);
             if (scenario.has(Feature.SCHEDULER)) {
                 builder.scheduler(machine.timers());
             }

@@ -14,6 +14,8 @@ import java.util.List;
 import java.util.Random;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
+import reactor.util.retry.Retry;
+import reactor.util.retry.RetryBackoffSpec;
 
 /** The clocks, threads and randomness of one process, which can be paused or killed. */
 final class Machine implements Time {
@@ -23,15 +25,17 @@ final class Machine implements Time {
 
     private final EventLoop loop;
     private final Random random;
+    private final boolean jitters;
     private final long clockOrigin;
     private final Scheduler timers = new MachineScheduler(() -> this);
     private final List<Task> overdue = new ArrayList<>();
     private int pauses;
     private boolean dead;
 
-    Machine(EventLoop loop, Random random) {
+    Machine(EventLoop loop, Random random, boolean jitters) {
         this.loop = loop;
         this.random = random;
+        this.jitters = jitters;
         this.clockOrigin = random.nextLong(); // as arbitrary as that of System.nanoTime()
     }
 
@@ -95,6 +99,11 @@ final class Machine implements Time {
     @Override
     public Random random() {
         return random;
+    }
+
+    @Override
+    public Retry backoff(RetryBackoffSpec backoff) {
+        return jitters ? backoff.jitter(0).scheduler(new SeededJitter(backoff, random)) : backoff.jitter(0);
     }
 
     @Override

@@ -34,7 +34,7 @@ record Scenario(Shape shape, Set<Feature> features, Set<Fault> faults, int insta
         NO_RENEWAL, MINIMUM_HOLDS, FENCED, REPLICAS, CLOSING, SCHEDULER, PUB_SUB,
         MAX_PENDING, SURGE, NO_TRACKING, UNQUEUED, POLLING, REDLOCK,
         /** Not drawn with the others: see {@link #withFlights}. */
-        FLIGHTS
+        FLIGHTS, JITTER
     }
 
     /** These suspend some rules or take long. */
@@ -47,7 +47,7 @@ record Scenario(Shape shape, Set<Feature> features, Set<Fault> faults, int insta
             return new Scenario(shape, featuresOf(shape), Set.of(), instances, 4 * SECOND,
                     dice.between(MILLI / 10, 2 * MILLI), dice.between(2 * MILLI, 20 * MILLI), Duration.ofSeconds(30));
         }
-        Set<Feature> features = dice.subset(EnumSet.complementOf(EnumSet.of(Feature.FLIGHTS)), dice.nextInt(2, 6));
+        Set<Feature> features = dice.subset(EnumSet.range(Feature.READERS, Feature.REDLOCK), dice.nextInt(2, 6));
         features.removeIf(feature -> RARE.contains(feature) && !dice.oneIn(3));
         if (features.contains(Feature.PUB_SUB)) {
             features.add(Feature.NO_TRACKING);
@@ -63,10 +63,17 @@ record Scenario(Shape shape, Set<Feature> features, Set<Fault> faults, int insta
 
     /** Sometimes adds flights. They have dice of their own, so that the seeds that tests name keep their runs. */
     Scenario withFlights(Dice own) {
-        if (shape != Shape.MIXED || !own.oneIn(4)) {
-            return this;
-        }
-        Set<Feature> more = EnumSet.of(Feature.FLIGHTS);
+        return shape == Shape.MIXED && own.oneIn(4) ? with(Feature.FLIGHTS) : this;
+    }
+
+    /** Sometimes adds jitter, likewise. Without it, retries collide more often and deadlines are checked exactly. */
+    Scenario withJitter(Dice own) {
+        boolean drawn = own.nextInt(3) == 1; // the third that has none of the seeds that SimulationTest names
+        return shape == Shape.MIXED && drawn ? with(Feature.JITTER) : this;
+    }
+
+    private Scenario with(Feature feature) {
+        Set<Feature> more = EnumSet.of(feature);
         more.addAll(features);
         return new Scenario(shape, more, faults, instances, length, latency, work, expiry);
     }

@@ -36,7 +36,7 @@ final class World {
     World(long seed) {
         this.dice = new Dice(seed);
         Dice additions = new Dice(~seed);
-        this.scenario = Scenario.draw(dice).withFlights(additions).withFailovers(additions);
+        this.scenario = Scenario.draw(dice).withFlights(additions).withFailovers(additions).withJitter(additions);
         this.history = new History(loop, scenario);
     }
 

@@ -146,7 +146,7 @@ public final class Candidacy {
         /** A loss is signalled while blocking work may still run, so the next term waits for that. */
         public Term next() {
             boolean won = lock != null;
-            Mono<Long> delay = pause(Backoff.delay(options, won ? 0 : failedElections));
+            Mono<Long> delay = pause(Backoff.delay(work().time(), options, won ? 0 : failedElections));
             return new Term(work().ended().then(delay), won ? 0 : failedElections + 1);
         }
 

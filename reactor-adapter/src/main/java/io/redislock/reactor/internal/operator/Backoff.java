@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.operator;
 
 import io.redislock.LockOptions;
+import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -22,13 +23,18 @@ public final class Backoff {
     private Backoff() {
     }
 
-    /** @param retry counted from 0; less than the options' maximum */
+    /** With Reactor's own jitter, also in a simulation. */
     public static Duration delay(LockOptions options, long retry) {
+        return delay(Time.SYSTEM, options, retry);
+    }
+
+    /** @param retry counted from 0; less than the options' maximum */
+    public static Duration delay(Time time, LockOptions options, long retry) {
         Recorder recorder = new Recorder();
-        Retry backoff = Retry.backoff(options.maxRetries(), options.retryDelay())
+        Retry backoff = time.backoff(Retry.backoff(options.maxRetries(), options.retryDelay())
                 .maxBackoff(Collections.max(List.of(options.retryDelay(), options.maxRetryDelay())))
                 .jitter(options.jitter())
-                .scheduler(recorder);
+                .scheduler(recorder));
         Flux.from(backoff.generateCompanion(Flux.just(new Counted(retry))))
                 .subscribe(tick -> { }, exhausted -> { })
                 .dispose();

@@ -8,6 +8,8 @@ import java.util.function.Supplier;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
+import reactor.util.retry.Retry;
+import reactor.util.retry.RetryBackoffSpec;
 
 /**
  * The engine's clocks, timers, threads and randomness. A simulation replaces them all, so that a seed decides
@@ -44,6 +46,11 @@ public interface Time extends LeaseClock {
     /** The jitter factor of the engine's own backoffs. Reactor draws it from a source that cannot be seeded. */
     default double backoffJitter() {
         return 0.5;
+    }
+
+    /** Reactor's jitter cannot be seeded, so a simulation replaces it. The backoff must have its scheduler already. */
+    default Retry backoff(RetryBackoffSpec backoff) {
+        return backoff;
     }
 
     /** Disposing the result never interrupts a task that has started. */

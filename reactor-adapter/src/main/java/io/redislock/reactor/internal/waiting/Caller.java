@@ -37,7 +37,7 @@ abstract class Caller {
     final Leases leases;
     final LockOptions options;
     final long startNanos;
-    private final WaitEnvironment environment;
+    final WaitEnvironment environment;
     private final LockKey key;
     private final boolean emptyWhenBusy;
     private @Nullable CoreSubscriber<? super HeldLease> subscriber;

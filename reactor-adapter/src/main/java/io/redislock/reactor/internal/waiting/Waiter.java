@@ -59,7 +59,7 @@ public final class Waiter extends Caller {
 
     /** Uses up a retry, and returns when it is due. Only for a waiter that {@link #mayWait}. */
     long takeRetry(long now) {
-        return Math.min(endNanos, Moments.after(now, Backoff.delay(options, retries++)));
+        return Math.min(endNanos, Moments.after(now, Backoff.delay(environment.clock(), options, retries++)));
     }
 
     boolean hasRetried() {

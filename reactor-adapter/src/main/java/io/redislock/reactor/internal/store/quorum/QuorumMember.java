@@ -135,7 +135,7 @@ final class QuorumMember {
         Sinks.Empty<Void> released = Sinks.empty();
         releasing.add(released);
         settled(new Owned(key, value)).then(release(key, value, timeout))
-                .retryWhen(UNTIL_RELEASED.jitter(time.backoffJitter()).scheduler(time.timers()))
+                .retryWhen(time.backoff(UNTIL_RELEASED.scheduler(time.timers())))
                 .takeUntilOther(released.asMono()) // closing gives it up
                 .doFinally(end -> {
                     releasing.remove(released);
