@@ -54,12 +54,53 @@ class RateLimitedReleasesTest {
         allowTwoHundredASecond(periodMillis);
         calls(1_250, Duration.ofMillis(12));
         store.failOver();
-        calls(750, Duration.ofMillis(12)); // the first refusals show the limit, and leave clean-ups
+        calls(350, Duration.ofMillis(12)); // the first refusals show the limit, and leave clean-ups
         failures = 0;
 
         calls(1_000, Duration.ofMillis(12));
 
         assertThat(failures).isZero();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {100, 1_000})
+    void reconnectsFailNoCallsThatUseMostOfTheLimit(int periodMillis) {
+        allowTwoHundredASecond(periodMillis);
+        calls(1_250, Duration.ofMillis(12));
+
+        for (int reconnect = 0; reconnect < 5; reconnect++) {
+            store.reconnect();
+            calls(250, Duration.ofMillis(12));
+        }
+
+        assertThat(failures).isZero();
+    }
+
+    @Test
+    void closingUsesTheWholeLimit() {
+        allowTwoHundredASecond(100);
+        calls(600, Duration.ZERO);
+        calls(80, Duration.ofMillis(25));
+
+        int before = store.releases();
+        virtual.locks.close().subscribe();
+        virtual.pass(Duration.ofSeconds(2));
+
+        assertThat(store.releases() - before).isGreaterThanOrEqualTo(360);
+        virtual.pass(Duration.ofSeconds(3));
+    }
+
+    @Test
+    void cleanUpsThatClosingGivesUpAreCountedInOneWarning() {
+        try (LoggedLines log = new LoggedLines()) {
+            store.quota(() -> false);
+            calls(40, Duration.ZERO);
+
+            virtual.locks.close().subscribe();
+            virtual.pass(Duration.ofMinutes(1));
+
+            assertThat(log.with("could not be released")).singleElement().asString().contains("40 in all");
+        }
     }
 
     @Test

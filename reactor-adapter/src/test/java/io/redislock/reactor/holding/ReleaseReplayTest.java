@@ -62,7 +62,7 @@ class ReleaseReplayTest {
         release("key", OPTIONS);
         store.quota(() -> false);
 
-        assertThat(replayedWithin(SECOND)).isGreaterThan(1);
+        assertThat(replayedWithin(SECOND.multipliedBy(3))).isBetween(2, 4);
 
         assertThat(virtual.locks.lastOutage()).isEmpty();
         assertThat(virtual.locks.close().toFuture()).isCompleted();
@@ -85,7 +85,7 @@ class ReleaseReplayTest {
         assertThat(replayedWithin(SECOND)).as("to the old primary").isOne();
         for (int failover = 0; failover < 3; failover++) {
             store.put("key", value, MINUTE);
-            assertThat(replayedWithin(SECOND)).isOne();
+            assertThat(replayedWithin(SECOND)).as("a read and a release").isEqualTo(2);
             assertThat(store.value("key")).isEmpty();
         }
         virtual.pass(MINUTE);
@@ -133,31 +133,79 @@ class ReleaseReplayTest {
     }
 
     @Test
-    void lastFifteenSecondsAreReplayedAtThreeTimesTheirRateHoweverOftenThatIsAskedFor() {
+    void reconnectCostsOneReadForEachKeyAndFindsAnEarlyLostRelease() {
+        String lost = release("key:0", OPTIONS);
+        IntStream.range(0, 1_000).forEach(call -> release("key:" + call % 10, OPTIONS));
+        store.put("key:0", lost, MINUTE);
+
+        store.reconnect();
+        virtual.pass(SECOND);
+
+        assertThat(store.value("key:0")).isEmpty();
+        assertThat(store.queries()).isEqualTo(10);
+        assertThat(store.releases()).isEqualTo(1_002);
+    }
+
+    @Test
+    void lastFifteenSecondsAreReadSlowlyHoweverOftenThatIsAskedFor() {
         for (int call = 0; call < 300; call++) {
             virtual.pass(Duration.ofMillis(100));
-            release("key", OPTIONS);
+            release("key:" + call, OPTIONS);
         }
-        store.latency(Duration.ofMillis(1));
-        store.failOver();
+        store.reconnect();
+        store.reconnect();
+        int atOnce = store.queries();
 
-        assertThat(replayedWithin(SECOND)).isEqualTo(30);
+        virtual.pass(SECOND);
+        assertThat(store.queries() - atOnce).isEqualTo(10);
         virtual.pass(MINUTE);
-        assertThat(store.releases()).isEqualTo(300 + 151);
+        assertThat(store.queries() - atOnce).isEqualTo(150);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void knownFailoverOrALostReleaseSpeedsUpTheReplay(boolean known) {
+        store.put("first", release("first", OPTIONS), MINUTE);
+        IntStream.range(0, 100).forEach(call -> release("key:" + call, OPTIONS));
+        if (known) {
+            store.failOver();
+        } else {
+            store.put("last", release("last", OPTIONS), MINUTE);
+        }
+
+        store.reconnect();
+        virtual.pass(SECOND);
+
+        assertThat(store.value("first")).isEmpty();
+    }
+
+    @Test
+    void valueThatIsReusedAfterItsReleaseHasAgedOutIsSparedByARunningReplay() {
+        String value = release("key", OPTIONS);
+        IntStream.range(0, 200).forEach(call -> release("key:" + call, OPTIONS));
+        store.reconnect();
+        for (int second = 0; second < 17; second++) {
+            virtual.pass(SECOND);
+            release("other", OPTIONS);
+        }
+
+        assertThat(virtual.locks.take("key", value, HOUR).block()).isTrue();
+        virtual.pass(MINUTE);
+
+        assertThat(store.value("key")).contains(value);
     }
 
     @ParameterizedTest
     @CsvSource({"28, 16384", "32668, 64"})
     void memoryAndCommandsInFlightAreBounded(int keyLength, int remembered) {
-        String key = "k".repeat(keyLength);
-        int calls = remembered + 100;
-        IntStream.range(0, calls).forEach(call -> release(key, OPTIONS));
-        store.latency(Duration.ofMillis(2));
+        String prefix = "k".repeat(keyLength - 5);
+        IntStream.range(0, remembered + 100).forEach(call -> release(prefix + (10_000 + call), OPTIONS));
+        store.latency(Duration.ofMillis(20));
 
-        assertThat(replayedWithin(Duration.ofMillis(1))).isEqualTo(32);
+        assertThat(replayedWithin(Duration.ofMillis(19))).isEqualTo(16);
         virtual.pass(MINUTE);
 
-        assertThat(store.releases()).isEqualTo(calls + remembered);
+        assertThat(store.queries()).isEqualTo(remembered);
     }
 
     /** Acquires and releases a lock, and returns its value. */

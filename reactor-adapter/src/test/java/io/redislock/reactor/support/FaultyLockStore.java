@@ -73,6 +73,11 @@ public final class FaultyLockStore extends InMemoryLockStore {
         Objects.requireNonNull(watcher).mayHaveLostWrites(key -> true);
     }
 
+    /** Reports a new connection, which may or may not lead to the same server. */
+    public void reconnect() {
+        Objects.requireNonNull(watcher).reconnected(key -> true);
+    }
+
     /** Asked for each command. One that it refuses gets an error that does not say whether it has run. */
     public synchronized void quota(BooleanSupplier allows) {
         quota = allows;

@@ -58,6 +58,24 @@ class LostReleaseTest {
     }
 
     @Test
+    void lastHoldersReleaseIsReplayedAfterHandOffs() {
+        RedisServer server = deployment.own(EmbeddedRedis.start());
+        FaultProxy address = deployment.own(FaultProxy.to(server));
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(address.uri()));
+        // Reading lock.value() would rule out a hand-off. Two holders in a row see one value only after one.
+        String handedOff = Flux.range(0, 50)
+                .flatMap(call -> locks.withLock(KEYS[0], HOUR, lock -> locks.query(KEYS[0])))
+                .bufferUntilChanged().filter(holders -> holders.size() > 1).map(holders -> holders.get(0))
+                .takeLast(1).repeat().blockFirst(Await.PATIENCE);
+        awaitReleases(server);
+
+        deployment.at(server).set(KEYS[0], handedOff);
+        address.cut();
+
+        awaitReleases(server);
+    }
+
+    @Test
     void releasesFollowAPrimaryThatIsDemotedAndKeepsItsClients() {
         ReplicatedRedis redis = deployment.own(ReplicatedRedis.start(1));
         RedisNode old = redis.primary();

@@ -82,9 +82,9 @@ public final class Leases {
         releases.inBackground(Releases.Kind.CHOSEN_VALUE, owned, keyLife, context);
     }
 
-    /** See {@link RecentReleases}. */
-    public void replayReleases(Predicate<String> keysOnTheWire) {
-        releases.replay(keysOnTheWire);
+    /** See {@link Replay}. */
+    public void replayReleases(Predicate<String> keysOnTheWire, boolean fast) {
+        releases.replay(keysOnTheWire, fast);
     }
 
     /**

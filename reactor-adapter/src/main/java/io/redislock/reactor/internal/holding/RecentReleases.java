@@ -4,40 +4,34 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.ArrayDeque;
-import java.util.ArrayList;
 import java.util.Deque;
+import java.util.HashMap;
 import java.util.List;
-import java.util.function.Function;
+import java.util.Map;
 import java.util.function.Predicate;
-import reactor.core.publisher.Flux;
-import reactor.core.publisher.Mono;
+import org.jspecify.annotations.Nullable;
 
 /**
  * The last releases that one server has confirmed, to be replayed on its successor. Replication is asynchronous, so a
  * promoted replica can have a lock and lack its release. The key would then be busy until it expires:
  * <pre>
  *   old primary   A acquires ---- A releases, B acquires ---- B releases ---- is left
- *   replica       A acquires -- promoted ------------------------------------ replay: B (no effect), A (deletes)
+ *   replica       A acquires -- promoted ------------------------------------ the replay finds A, and releases it
  * </pre>
  *
- * <p>Nobody knows where replication ended, so every release counts, and not only the last of each key. The replay goes
- * backwards, because the latest are the likeliest to be lost. It keeps their rhythm at a multiple of their speed, so
- * that its load is in proportion to what the server is used to.
- *
- * <p>Releases age by the server's answers, so they outlast the time in which there is no primary. They also outlast a
- * replay, which may have reached the old primary once more.
+ * <p>A client cannot tell where replication ended, so the {@link Replay} needs every release of a key, not only the
+ * last. Releases age only while the server answers, so that they outlast an outage. They are also kept after a replay,
+ * which may have reached the old primary once more.
  */
 final class RecentReleases {
 
     /** Sentinel demotes a replaced primary after about ten seconds, and a process may use it until then. */
-    private static final long WINDOW_NANOS = Duration.ofSeconds(15).toNanos();
+    static final long WINDOW_NANOS = Duration.ofSeconds(15).toNanos();
     /** The most that a silence between two answers adds to the age of the releases. */
     private static final long SILENCE_NANOS = Duration.ofSeconds(1).toNanos();
     private static final int MOST_BYTES = 4 << 20;
     /** The objects of an entry, its key and its value, without the key's characters. */
     private static final int ENTRY_BYTES = 200;
-    private static final int REPLAY_SPEED = 3;
-    private static final int REPLAYED_AT_ONCE = 32;
 
     /** Has neither the options nor the context of the call, which could keep the application's objects alive. */
     static final class Entry {
@@ -48,9 +42,8 @@ final class RecentReleases {
         final long freeNanos;
         /** When the key has expired even without the release. */
         final long expiredNanos;
-        /** This field and the next are written under the monitor of the list. */
+        /** The list's position when this was added. Guarded by the list's monitor. */
         private long position;
-        private boolean replaying;
         private volatile boolean forgotten;
 
         Entry(LockKey key, String value, long freeNanos, long expiredNanos) {
@@ -60,7 +53,7 @@ final class RecentReleases {
             this.expiredNanos = expiredNanos;
         }
 
-        void forget() {
+        private void forget() {
             forgotten = true;
         }
 
@@ -80,6 +73,9 @@ final class RecentReleases {
     /** For how many nanoseconds the server has been answering. */
     private long position;
     private long lastAnswerNanos;
+    /** Built at the first {@link #forget}, so that only applications that reuse owner values pay for it. */
+    private @Nullable Map<String, Entry> byValue;
+    private @Nullable Replay replay;
 
     RecentReleases(Time clock) {
         this.clock = clock;
@@ -94,13 +90,39 @@ final class RecentReleases {
         entry.position = position;
         entries.addFirst(entry);
         bytes += entry.bytes();
+        if (byValue != null) {
+            index(entry, byValue);
+        }
         while (bytes > MOST_BYTES || position - entries.getLast().position > WINDOW_NANOS) {
-            bytes -= entries.removeLast().bytes();
+            Entry oldest = entries.removeLast();
+            bytes -= oldest.bytes();
+            if (byValue != null) {
+                byValue.remove(oldest.value, oldest);
+            }
+        }
+    }
+
+    /** A lease can be released twice. The later entry then stands for both. */
+    private static void index(Entry entry, Map<String, Entry> byValue) {
+        Entry earlier = byValue.put(entry.value, entry);
+        if (earlier != null) {
+            earlier.forget();
         }
     }
 
     synchronized void forget(LockKey key, String value) {
-        entries.stream().filter(entry -> entry.value.equals(value) && entry.key.equals(key)).forEach(Entry::forget);
+        if (byValue == null) {
+            Map<String, Entry> all = new HashMap<>();
+            entries.descendingIterator().forEachRemaining(entry -> index(entry, all));
+            byValue = all;
+        }
+        Entry released = byValue.get(value);
+        if (released != null && released.key.equals(key)) {
+            released.forget();
+        }
+        if (replay != null) { // it can have entries that this list has dropped since
+            replay.dueFor(key).stream().filter(entry -> entry.value.equals(value)).forEach(Entry::forget);
+        }
     }
 
     /** Whether nothing is left to replay, and the server has confirmed no release for a long time. */
@@ -109,36 +131,26 @@ final class RecentReleases {
         return now - lastAnswerNanos > WINDOW_NANOS && entries.stream().allMatch(entry -> entry.isObsolete(now));
     }
 
-    /**
-     * Replays the releases of these keys, except those that an earlier replay has yet to finish. To be subscribed to at
-     * once.
-     *
-     * @param release sends one when it is subscribed to, and completes when that is answered or given up
-     */
-    Mono<Void> replay(Predicate<String> keysOnTheWire, Function<Entry, Mono<Void>> release) {
-        long startNanos = clock.nanoTime();
-        List<Entry> due = beginReplay(keysOnTheWire, startNanos);
-        return Flux.fromIterable(due).flatMap(entry -> {
-            long dueNanos = startNanos + (due.get(0).position - entry.position) / REPLAY_SPEED;
-            return clock.delay(Duration.ofNanos(Math.max(0, dueNanos - clock.nanoTime())))
-                    .filter(tick -> !entry.isObsolete(clock.nanoTime()))
-                    .flatMap(tick -> release.apply(entry))
-                    .doOnTerminate(() -> replayed(entry));
-        }, REPLAYED_AT_ONCE).then();
-    }
-
-    private synchronized List<Entry> beginReplay(Predicate<String> keysOnTheWire, long now) {
-        List<Entry> due = new ArrayList<>();
-        for (Entry entry : entries) {
-            if (!entry.replaying && !entry.isObsolete(now) && keysOnTheWire.test(entry.key.onTheWire())) {
-                entry.replaying = true;
-                due.add(entry);
-            }
+    /** Replays the releases of these keys. It takes over from an unfinished replay, so their loads never add up. */
+    synchronized void replay(Predicate<String> keysOnTheWire, boolean fast, Replay.Target target) {
+        Predicate<Entry> affected = entry -> keysOnTheWire.test(entry.key.onTheWire());
+        if (entries.stream().noneMatch(affected)) {
+            return;
         }
-        return due;
+        Replay earlier = replay;
+        List<Entry> due = entries.stream()
+                .filter(affected.or(entry -> earlier != null && !earlier.dueFor(entry.key).isEmpty())).toList();
+        if (!due.isEmpty()) { // slots can move between the two passes
+            Replay next = new Replay(clock, target, due, fast || earlier != null && earlier.isFast());
+            stopReplay();
+            replay = next;
+            next.start();
+        }
     }
 
-    private synchronized void replayed(Entry entry) {
-        entry.replaying = false;
+    synchronized void stopReplay() {
+        if (replay != null) {
+            replay.stop();
+        }
     }
 }

@@ -6,15 +6,14 @@ import java.util.ArrayDeque;
 import java.util.EnumMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Queue;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Paces the releases that a server has answered with an error. A service that is over its quota says so in its own
- * words, so each refused acquisition may have run, and leaves a clean-up. Those could use up the quota for ever more
- * calls. So the releases that got the same error wait in one line, the most urgent first:
+ * Paces the releases that a server has answered with an error. Quota errors have no standard text, so the library must
+ * assume that a refused acquisition may have run, and sends a release to clean up. Unpaced, those would use up the
+ * quota and fail further calls. So the releases that got the same error wait in one line, the most urgent first:
  * <pre>
  *                          one is served                  one is refused
  *   REFUSING: 5 a second ----------------> OPEN: all go ------------------> LIMITED: they yield to the calls
@@ -27,7 +26,7 @@ import org.jspecify.annotations.Nullable;
 final class RefusedReleases {
 
     /** Most urgent first. */
-    enum Urgency { HOLDER, ACQUIRED, MAYBE_ACQUIRED, ANSWERED_BEFORE, REPLAY }
+    enum Urgency { HOLDER, ACQUIRED, MAYBE_ACQUIRED, ANSWERED_BEFORE }
 
     /** A release that waits for its turn. */
     interface Waiting {
@@ -49,7 +48,7 @@ final class RefusedReleases {
     private static final Duration AFTER_A_REFUSAL = Duration.ofMillis(200);
     private static final Duration AFTER_A_SUCCESS = Duration.ofMillis(50);
     private static final int CALLS_PER_TURN = 2;
-    /** An empty line outlasts the backoff of the releases that are going to join it. */
+    /** How long an empty line is kept: a refused release joins it only after its backoff. */
     private static final Duration LINGER = Duration.ofSeconds(2);
     /** Further errors, as those that quote their command, share one line for each server. */
     private static final int MOST_LINES = 16;
@@ -60,7 +59,7 @@ final class RefusedReleases {
     private final Closing closing;
     /** Guarded by this object's monitor, as are the lines themselves. */
     private final Map<Cause, Line> lines = new LinkedHashMap<>();
-    /** All that a release reads while no server refuses any. */
+    /** Whether there is a line. It spares releases the monitor while no server refuses any. */
     private volatile boolean any;
 
     RefusedReleases(Time clock, Closing closing) {
@@ -84,7 +83,7 @@ final class RefusedReleases {
         return line;
     }
 
-    /** The line for a release that can wait although it was never refused; {@code null} if the server has no limit. */
+    /** The line of this server's rate limit; {@code null} if it has shown none lately. */
     synchronized @Nullable Line limitOf(Object server) {
         return lines.values().stream().filter(line -> line.state == State.LIMITED && line.cause.server.equals(server))
                 .findFirst().orElse(null);
@@ -106,7 +105,7 @@ final class RefusedReleases {
         private final Map<Urgency, Queue<Waiting>> waiting = new EnumMap<>(Urgency.class);
         private State state = State.REFUSING;
         private Duration pause = AFTER_A_REFUSAL;
-        /** Whether the last turn has found nobody, and so goes to the next that comes. */
+        /** Whether the line was empty at the last turn. The next release to join is then sent at once. */
         private boolean spareTurn = true;
         private long calls;
         private long usedNanos;
@@ -147,16 +146,11 @@ final class RefusedReleases {
             }
         }
 
-        /** Clean-ups must keep up with the calls that cause them. Replays would only take a busy service's quota. */
+        /** Clean-ups must keep up with the calls that cause them. */
         private void callServed() {
-            if (++calls % CALLS_PER_TURN == 0
-                    && mostUrgent().filter(queue -> queue.element().urgency() == Urgency.REPLAY).isEmpty()) {
+            if (++calls % CALLS_PER_TURN == 0) {
                 giveTurn();
             }
-        }
-
-        private Optional<Queue<Waiting>> mostUrgent() {
-            return waiting.values().stream().filter(queue -> !queue.isEmpty()).findFirst();
         }
 
         private void tick() {
@@ -167,7 +161,8 @@ final class RefusedReleases {
                     lines.remove(cause);
                     any = !lines.isEmpty();
                 } else {
-                    clock.schedule(this::tick, pause);
+                    boolean mayUseWholeLimit = state == State.LIMITED && closing.isClosed();
+                    clock.schedule(this::tick, mayUseWholeLimit ? AFTER_A_SUCCESS : pause);
                 }
             }
         }
@@ -179,7 +174,8 @@ final class RefusedReleases {
         }
 
         private void giveTurn() {
-            Waiting next = mostUrgent().map(Queue::remove).orElse(null);
+            Waiting next = waiting.values().stream().filter(queue -> !queue.isEmpty()).findFirst()
+                    .map(Queue::remove).orElse(null);
             spareTurn = next == null;
             if (next != null) {
                 call(next);

@@ -4,6 +4,7 @@ import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
+import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.holding.RefusedReleases.Line;
 import io.redislock.reactor.internal.holding.RefusedReleases.Urgency;
 import io.redislock.reactor.internal.operator.Backoff;
@@ -16,7 +17,9 @@ import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
@@ -85,14 +88,12 @@ public final class Releases {
 
         /** A holder releases its lock, and waits for the outcome. */
         HOLDER,
-        /** An acquisition or extension has left a key that nobody holds, or may have. */
+        /** An acquisition or extension has left a key without a holder, or may have. */
         CLEAN_UP,
         /** The same for a value that the caller chose. It is never replayed, as the key's next holder may use it. */
         CHOSEN_VALUE,
         /** An answered release is sent again, in case a copy of the acquisition has run after it. */
-        ONCE_MORE,
-        /** An answered release is sent again, in case a failover has undone it. Nobody hears of its failure. */
-        REPLAY
+        ONCE_MORE
     }
 
     /** A server soon reads what is left on an old socket, unless it is paused. */
@@ -113,6 +114,8 @@ public final class Releases {
     private final Consumer<String> onGivenUp;
     private final RefusedReleases refused;
     private final SummedWarning givenUp;
+    /** The background releases that are under way, or that closing has cut short. */
+    private final AtomicInteger unfinished = new AtomicInteger();
     /** By server, so that the busy masters of a Cluster do not displace the releases of one that has failed. */
     private final Map<Object, RecentReleases> recent = new ConcurrentHashMap<>();
 
@@ -145,37 +148,33 @@ public final class Releases {
 
     /** Starts a release that no caller waits for. If it is given up, that is logged and reported to the listener. */
     void inBackground(Kind kind, OwnedKey owned, Duration keyLife, ContextView context) {
+        unfinished.incrementAndGet();
         new Release(kind, owned, keyLife, Duration.ZERO, context, outcome -> {
-            if (outcome == Outcome.UNANSWERED) {
+            if (outcome != Outcome.UNANSWERED) {
+                unfinished.decrementAndGet();
+            } else {
                 String key = owned.key().name();
-                givenUp.warn(key);
+                logGivenUp(key);
                 signals.signal(owned.key(), () -> signals.listener().releaseFailed(owned.options().name(), key));
             }
         }).start();
     }
 
-    /** Sends the recent releases of these keys again, until the locks are closed. */
-    void replay(Predicate<String> keysOnTheWire) {
-        recent.values().removeIf(RecentReleases::isObsolete); // a server that is gone has a successor, which leads here
-        recent.values().forEach(ofServer ->
-                ofServer.replay(keysOnTheWire, this::replayed).takeUntilOther(closing.over()).subscribe());
+    private void logGivenUp(String key) {
+        if (closing.isOver()) { // close() warns of all these at once
+            LOG.debug("Closing leaves the lock {} to its expiry", WireText.shown(key));
+        } else {
+            unfinished.decrementAndGet();
+            givenUp.warn(key);
+        }
     }
 
-    private Mono<Void> replayed(RecentReleases.Entry entry) {
-        return Mono.create(sink -> {
-            long now = clock.nanoTime();
-            Release again = new Release(Kind.REPLAY, new OwnedKey(entry.key, entry.value, REPEATED, false),
-                    Duration.ofNanos(entry.expiredNanos - now), Duration.ofNanos(entry.freeNanos - now),
-                    Context.empty(), outcome -> {
-                        if (outcome.loss() == null) {
-                            entry.forget(); // it has expired, or is now among the releases of the new server
-                        }
-                        sink.success();
-                    });
-            again.replayOf = entry;
-            again.done(); // most replays change nothing, so closing does not wait for them
-            again.start();
-        });
+    /** Starts a {@link Replay} for these keys. Closing does not wait for it, and its failures are not reported. */
+    void replay(Predicate<String> keysOnTheWire, boolean fast) {
+        recent.values().removeIf(RecentReleases::isObsolete); // drops the lists of servers that have left
+        if (!closing.isOver()) {
+            recent.values().forEach(ofServer -> ofServer.replay(keysOnTheWire, fast, new ReplayTarget()));
+        }
     }
 
     /** Keeps the release of this value from being replayed. */
@@ -184,11 +183,58 @@ public final class Releases {
     }
 
     void close() {
+        recent.values().forEach(RecentReleases::stopReplay);
         givenUp.close();
+        int left = unfinished.get();
+        if (left > 0) {
+            LOG.warn("Locks that could not be released within closeTimeout are left to their expiry: {} in all", left);
+        }
     }
 
-    private Object serverOf(OwnedKey owned) {
-        return store instanceof Windowed servers ? servers.window(owned.key()) : store;
+    private Object serverOf(LockKey key) {
+        return store instanceof Windowed servers ? servers.window(key) : store;
+    }
+
+    private Mono<Answer<OwnedReply>> command(LockKey key, String value, Duration leaveFor, Duration timeout) {
+        return leaveFor.toMillis() > 0 ? batches.extend(key, value, leaveFor, timeout)
+                : batches.release(key, value, timeout);
+    }
+
+    private void remember(Object server, RecentReleases.Entry release) {
+        RecentReleases ofServer = recent.get(server);
+        if (ofServer == null) {
+            ofServer = recent.computeIfAbsent(server, first -> new RecentReleases(clock));
+        }
+        ofServer.add(release);
+    }
+
+    private final class ReplayTarget implements Replay.Target {
+
+        private final Duration timeout = REPEATED.commandTimeout();
+
+        @Override
+        public Mono<Set<String>> owners(LockKey key, boolean shared) {
+            StoreFailure unreachable = store.unreachable(key, timeout);
+            if (unreachable != null) {
+                return Mono.error(unreachable);
+            }
+            return shared ? store.inspection().leases(key, timeout).map(stored -> stored.leases().keySet())
+                    : store.query(key, timeout).map(answer -> answer.reply().map(Set::of).orElse(Set.of()));
+        }
+
+        @Override
+        public Mono<Boolean> repeat(RecentReleases.Entry release) {
+            Duration leaveFor = Duration.ofNanos(release.freeNanos - clock.nanoTime());
+            return command(release.key, release.value, leaveFor, timeout)
+                    .doOnNext(answer -> onAnswered.accept(release.key.onTheWire()))
+                    .doOnError(mayHaveRun -> onGivenUp.accept(release.key.onTheWire()))
+                    .map(answer -> answer.reply() == OwnedReply.DONE && leaveFor.toMillis() <= 0);
+        }
+
+        @Override
+        public boolean isRateLimited(LockKey key) {
+            return refused.limitOf(serverOf(key)) != null;
+        }
     }
 
     final class Release extends Closing.Pending implements CoreSubscriber<Answer<OwnedReply>>, RefusedReleases.Waiting {
@@ -210,9 +256,8 @@ public final class Releases {
         private volatile boolean copyInFlight;
         private long retries;
         private boolean earlierMayHaveRun;
-        /** Where it waits for its turn, or has got it; {@code null} if it needs none. */
+        /** The line that paces its tries; {@code null} if they are not paced. */
         private @Nullable Line line;
-        private RecentReleases.@Nullable Entry replayOf;
 
         private Release(Kind kind, OwnedKey owned, Duration keyLife, Duration leaveFor, ContextView context,
                 Consumer<Outcome> onOutcome) {
@@ -233,7 +278,7 @@ public final class Releases {
                 tryLater();
                 return;
             }
-            Line limit = kind == Kind.ONCE_MORE || kind == Kind.REPLAY ? refused.limitOf(serverOf(owned)) : null;
+            Line limit = kind == Kind.ONCE_MORE ? refused.limitOf(serverOf(owned.key())) : null;
             if (limit != null) {
                 done(); // closing does not wait seconds for the turn of a release that was answered before
             }
@@ -251,7 +296,6 @@ public final class Releases {
                 case HOLDER -> Urgency.HOLDER;
                 case CLEAN_UP, CHOSEN_VALUE -> owned.copyMayFollow() ? Urgency.MAYBE_ACQUIRED : Urgency.ACQUIRED;
                 case ONCE_MORE -> Urgency.ANSWERED_BEFORE;
-                case REPLAY -> Urgency.REPLAY;
             };
         }
 
@@ -266,22 +310,16 @@ public final class Releases {
         }
 
         private void send() {
-            if (replayOf != null && replayOf.isObsolete(clock.nanoTime())) { // a caller may have reused the value
-                giveUp();
-                return;
-            }
             Duration timeout = owned.options().commandTimeout();
             StoreFailure unreachable = store.unreachable(owned.key(), timeout);
             if (unreachable != null) { // Lettuce would keep each command until it is connected again
                 if (kind == Kind.HOLDER) {
-                    report(Outcome.UNANSWERED); // the caller need not wait for what is tried in vain
+                    report(Outcome.UNANSWERED); // the caller need not wait for the retries
                 }
                 onError(unreachable);
                 return;
             }
-            Duration left = leaveFor.minus(elapsed());
-            Batches.send(left.toMillis() > 0 ? batches.extend(owned.key(), owned.value(), left, timeout)
-                    : batches.release(owned.key(), owned.value(), timeout), this);
+            Batches.send(command(owned.key(), owned.value(), leaveFor.minus(elapsed()), timeout), this);
         }
 
         @Override
@@ -299,7 +337,7 @@ public final class Releases {
             if (!ENDED.compareAndSet(this, 0, 1)) {
                 return; // another copy was answered before
             }
-            Object server = serverOf(owned);
+            Object server = serverOf(owned.key());
             Line turns = line;
             if (turns != null) {
                 turns.served(answer.reply() == OwnedReply.DONE);
@@ -308,39 +346,27 @@ public final class Releases {
             }
             Outcome outcome = Outcome.of(answer.reply(), answer.resent() || earlierMayHaveRun);
             boolean mayHaveWritten = outcome.loss() == null;
-            if (mayHaveWritten && kind != Kind.CHOSEN_VALUE) {
-                remember(server);
+            if (mayHaveWritten && kind != Kind.CHOSEN_VALUE && store.hasFailovers()) {
+                remember(server, new RecentReleases.Entry(owned.key(), owned.value(), startNanos + leaveFor.toNanos(),
+                        startNanos + keyLife.toNanos()));
             }
-            if (mayHaveWritten || kind != Kind.REPLAY) {
-                signals.outages().succeeded(Call.UPKEEP, owned.key().name());
-                onAnswered.accept(owned.key().onTheWire());
-            }
+            signals.outages().succeeded(Call.UPKEEP, owned.key().name());
+            onAnswered.accept(owned.key().onTheWire());
             if (owned.copyMayFollow()) {
                 onceMore();
             }
             end(outcome);
         }
 
-        private void remember(Object server) {
-            RecentReleases ofServer = recent.get(server);
-            if (ofServer == null) {
-                ofServer = recent.computeIfAbsent(server, first -> new RecentReleases(clock));
-            }
-            ofServer.add(new RecentReleases.Entry(owned.key(), owned.value(), startNanos + leaveFor.toNanos(),
-                    startNanos + keyLife.toNanos()));
-        }
-
         @Override
         public void onError(Throwable failure) {
-            if (kind != Kind.REPLAY) {
-                signals.outages().failed(Call.UPKEEP, owned.key().name(), failure);
-            }
+            signals.outages().failed(Call.UPKEEP, owned.key().name(), failure);
             if (!(failure instanceof StoreFailure unanswered) || isOver()) {
                 giveUp();
                 return;
             }
             Throwable reply = unanswered.isTimeout() ? null : unanswered.getCause();
-            line = reply == null ? null : refused.refused(serverOf(owned), String.valueOf(reply.getMessage()));
+            line = reply == null ? null : refused.refused(serverOf(owned.key()), String.valueOf(reply.getMessage()));
             earlierMayHaveRun |= unanswered.outcomeUnknown();
             unanswered.lateReply().subscribe(late -> onNext(new Answer<>((OwnedReply) late.reply(), late.resent())));
             if (unanswered.outcomeUnknown()) {

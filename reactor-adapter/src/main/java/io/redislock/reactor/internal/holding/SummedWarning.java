@@ -61,9 +61,10 @@ final class SummedWarning {
         }
     }
 
-    /** Logs the sum so far. There is none after this, because no timer may outlive the locks. */
-    void close() {
+    /** Logs the sum so far. No timer may outlive the locks, so later cases get one warning and no sum. */
+    synchronized void close() {
         timer.dispose();
         sumUp();
+        counting = false;
     }
 }

@@ -19,10 +19,11 @@ public interface KeyWatcher {
     /** These keys are no longer watched: {@link LockStore#isWatched} says no now. */
     void unwatched(Predicate<String> keysOnTheWire);
 
-    /**
-     * Commands for these keys may reach another server from now on, which lacks the last writes. A client cannot tell a
-     * failover behind one address from a reconnect, so this is reported for both.
-     */
+    /** These keys have a new connection. Usually it leads to the same server, but a failover can look the same. */
+    default void reconnected(Predicate<String> keysOnTheWire) {
+    }
+
+    /** These keys have moved to another server, or theirs has replaced its data. The last writes may be missing. */
     default void mayHaveLostWrites(Predicate<String> keysOnTheWire) {
     }
 

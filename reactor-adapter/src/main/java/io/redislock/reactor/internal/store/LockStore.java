@@ -45,6 +45,11 @@ public interface LockStore {
         return key.sharing().isShared();
     }
 
+    /** Whether a key can stay busy because a failover has undone its release. */
+    default boolean hasFailovers() {
+        return true;
+    }
+
     /** How waiters for this key learn of a release, and what would improve that, for people to read. */
     default String notifications(String keyOnTheWire) {
         return isWatched(keyOnTheWire) ? "client tracking" : "polling";

@@ -188,7 +188,12 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
 
     @Override
     public void mayHaveLostWrites(Predicate<String> keysOnTheWire) {
-        Objects.requireNonNull(watchedLeases, "watched").replayReleases(keysOnTheWire);
+        Objects.requireNonNull(watchedLeases, "watched").replayReleases(keysOnTheWire, true);
+    }
+
+    @Override
+    public void reconnected(Predicate<String> keysOnTheWire) {
+        Objects.requireNonNull(watchedLeases, "watched").replayReleases(keysOnTheWire, false);
     }
 
     @Override
@@ -196,6 +201,7 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
         List<HeldLease> held = new ArrayList<>();
         of(keysOnTheWire).forEach(entry -> entry.inspect(held::add, (first, callers) -> { }));
         held.forEach(HeldLease::reassert);
+        mayHaveLostWrites(keysOnTheWire);
     }
 
     private Stream<LockEntry> of(Predicate<String> keysOnTheWire) {

@@ -75,7 +75,7 @@ final class Tracking implements PushListener {
             fallback.stop();
             watcher.mayHaveChanged(keys);
         }));
-        watcher.mayHaveLostWrites(keys);
+        watcher.reconnected(keys);
     }
 
     void disconnected() {

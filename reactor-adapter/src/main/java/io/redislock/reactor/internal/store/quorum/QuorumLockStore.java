@@ -97,6 +97,12 @@ public final class QuorumLockStore implements LockStore, Windowed {
         return members.stream().filter(member -> member.store().isWatched(keyOnTheWire)).count() >= quorum.majority();
     }
 
+    /** The servers are independent, and a key that is left on a minority does not keep the lock busy. */
+    @Override
+    public boolean hasFailovers() {
+        return false;
+    }
+
     /** Rivals take and give back the servers that the holder has not won. */
     @Override
     public boolean changesWhileHeld(LockKey key) {
