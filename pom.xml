@@ -66,7 +66,7 @@
     <redislock.thorough>false</redislock.thorough>
     <redislock.excludedTests>slow,thorough</redislock.excludedTests>
     <!-- Half the CPU time: these JVMs end before the optimizing compiler or a collector with many threads pays. -->
-    <redislock.jit>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC</redislock.jit>
+    <redislock.jit>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:MetaspaceSize=256m</redislock.jit>
     <!-- "docker", "embedded", a redis:// URI, or empty: Docker where an engine answers, else embedded. -->
     <redislock.redis/>
     <!-- The absolute path of a server binary that the fixtures run instead of the embedded one. -->

@@ -26,6 +26,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** The ten rules of waiting in {@code docs/architecture.md}, each under its name. Times are in milliseconds. */
+@Tag("slow")
 class WaitingPolicyTest {
 
     private static final String KEY = "key";

@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.reactivestreams.Publisher;
@@ -83,6 +84,7 @@ class NothingKeptTest {
 
     /** Other ways to drop one, and what keeps one, are in {@link DroppedHandleTest}. */
     @Test
+    @Tag("slow")
     void renewedLockWhoseHandleWasDroppedIsReleased() {
         EventLog events = new EventLog();
         String key = FIXTURE.freshKey();

@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.ThreadLocalRandom;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -28,6 +29,7 @@ import static org.assertj.core.api.Assertions.assertThat;
  * server's own account no renewal comes after a release. Leases this short may be lost on a busy machine; they are
  * released like the others, and when none lived to be renewed, all are repeated with longer ones.
  */
+@Tag("slow")
 class NoRenewalAfterReleaseTest {
 
     private static final int ROUNDS = Rounds.of(10_000);

@@ -13,6 +13,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 
@@ -50,6 +51,7 @@ class RenewalTest {
 
     /** A hundred thousand on a real server are in {@link RenewalScaleTest}. */
     @Test
+    @Tag("slow")
     void thousandsOfLeasesAreRenewedAndNoneIsLost() {
         for (int i = 0; i < 5_000; i++) {
             virtual.locks.acquire("key " + i, RENEWED).subscribe(kept::add);

@@ -156,6 +156,7 @@ class ClusterTest {
     }
 
     @Test
+    @Tag("slow")
     void credentialsOfTheClientAreThoseOfTheLocks() {
         try (RedisCluster closed = RedisCluster.start(1, 0)) {
             RedisClient open = RedisClient.create(closed.uris().get(0));

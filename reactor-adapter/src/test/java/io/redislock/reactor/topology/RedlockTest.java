@@ -148,6 +148,7 @@ class RedlockTest {
     }
 
     @Test
+    @Tag("slow")
     void majorityIsNeededToBeginAndTheOthersJoinLater() {
         List<RedisClient> clients = servers.clients();
         servers.all.get(0).kill();

@@ -18,6 +18,7 @@ import io.redislock.testsupport.ReplicatedRedis;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Flux;
@@ -104,6 +105,7 @@ class SingleReplicaTest {
     }
 
     @Test
+    @Tag("slow")
     void killedConnectionsAndAPlannedFailoverFailNoCall() {
         Replicas.assertNoCallFails(locks, () -> deployment.at(primary).clientKill(KillArgs.Builder.typeNormal()));
         Replicas.assertNoCallFails(locks, servers::failover);

@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -20,6 +21,7 @@ import static org.assertj.core.api.Assertions.assertThat;
  * Callers that want a lock again right after they had it, few on each side. Two instances of locks compete as two
  * processes do. With many callers on each side: {@link ProcessFairnessTest}.
  */
+@Tag("slow")
 class FewCallersFairnessTest {
 
     private static final Duration WORK = Duration.ofMillis(5);

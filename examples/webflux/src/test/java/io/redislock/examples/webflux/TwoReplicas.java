@@ -16,6 +16,8 @@ final class TwoReplicas {
     }
 
     private static Replica start(String name) {
-        return Replica.start(name, RedisServer.shared(), PAYMENTS, "--orders.expiry=10m", Replica.PATIENT);
+        // The server ends with the JVM too, and a replica that closed then would wait for it for some seconds.
+        return Replica.start(name, RedisServer.shared(), PAYMENTS, "--orders.expiry=10m", Replica.PATIENT,
+                "--spring.main.register-shutdown-hook=false");
     }
 }

@@ -31,6 +31,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 import reactor.test.scheduler.VirtualTimeScheduler;
@@ -267,6 +268,7 @@ class QuorumMinorityTest {
     }
 
     @Test
+    @Tag("slow")
     void releasesThatAreRepeatedHaveALimit() {
         VirtualTimeScheduler time = VirtualTime.install(); // so that none is repeated before its time
         try {
