@@ -13,6 +13,7 @@ import java.util.function.BooleanSupplier;
 import io.redislock.LockLostException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -217,6 +218,7 @@ class TransactionOutcomesTest extends TransactionFixture {
     }
 
     @Test
+    @Tag("slow")
     void cancelAtAnyMomentLeavesNoTransactionOpenAndNoLockHeld() {
         runner().run(context -> {
             Accounts accounts = context.getBean(Accounts.class);

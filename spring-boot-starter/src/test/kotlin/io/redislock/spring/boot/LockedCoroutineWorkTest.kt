@@ -34,6 +34,7 @@ import kotlinx.coroutines.withContext
 import kotlinx.coroutines.withTimeoutOrNull
 import org.aopalliance.intercept.MethodInterceptor
 import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.EnumSource
@@ -173,6 +174,7 @@ internal class LockedCoroutineWorkTest {
         }
 
     @Test
+    @Tag("slow")
     fun workNeverOverlapsWhereverItIsCancelled() =
         inEachForm { bean, form ->
             val inside = AtomicInteger()

@@ -8,6 +8,7 @@ import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 import reactor.util.retry.Retry;
@@ -17,6 +18,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 /** A call that sits out an outage, as the documentation shows it. */
+@Tag("slow")
 class OutageUseTest {
 
     @Test

@@ -6,9 +6,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.examples.webflux.Replica.Answer;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisServer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Without Redis nothing is processed; with it again, everything is. */
+@Tag("slow")
 class RedisAwayTest {
 
     @Test
