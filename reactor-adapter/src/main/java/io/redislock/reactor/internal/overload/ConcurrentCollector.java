@@ -24,7 +24,7 @@ final class ConcurrentCollector {
     private final MemoryPoolMXBean pool;
     private final boolean generational;
 
-    private ConcurrentCollector(GarbageCollectorMXBean cycles, MemoryPoolMXBean pool, boolean generational) {
+    ConcurrentCollector(GarbageCollectorMXBean cycles, MemoryPoolMXBean pool, boolean generational) {
         this.cycles = cycles;
         this.pool = pool;
         this.generational = generational;
@@ -45,7 +45,10 @@ final class ConcurrentCollector {
         long heap = Runtime.getRuntime().maxMemory();
         long earlier = cycles.getCollectionCount();
         if (generational) {
-            return backlog -> cycles.getCollectionCount() > earlier && left() > FULL_OLD_GENERATION * heap;
+            // Shenandoah counts young cycles too, and they repeat the old generation's figure even if its data is dead.
+            long stale = left();
+            return backlog ->
+                    cycles.getCollectionCount() > earlier && left() != stale && left() > FULL_OLD_GENERATION * heap;
         }
         Survivors survivors = new Survivors(earlier, left());
         return backlog ->
