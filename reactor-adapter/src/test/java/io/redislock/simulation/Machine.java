@@ -105,9 +105,4 @@ final class Machine implements Time {
     public Retry backoff(RetryBackoffSpec backoff) {
         return jitters ? backoff.jitter(0).scheduler(new SeededJitter(backoff, random)) : backoff.jitter(0);
     }
-
-    @Override
-    public double backoffJitter() {
-        return 0;
-    }
 }

@@ -383,7 +383,7 @@ public final class Releases {
             if (isOver()) {
                 giveUp();
             } else {
-                clock.schedule(this::start, Backoff.delay(REPEATED.jitter(clock.backoffJitter()), retries++));
+                clock.schedule(this::start, Backoff.delay(clock, REPEATED, retries++));
             }
         }
 

@@ -23,11 +23,6 @@ public final class Backoff {
     private Backoff() {
     }
 
-    /** With Reactor's own jitter, also in a simulation. */
-    public static Duration delay(LockOptions options, long retry) {
-        return delay(Time.SYSTEM, options, retry);
-    }
-
     /** @param retry counted from 0; less than the options' maximum */
     public static Duration delay(Time time, LockOptions options, long retry) {
         Recorder recorder = new Recorder();

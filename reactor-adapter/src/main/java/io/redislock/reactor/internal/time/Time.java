@@ -43,11 +43,6 @@ public interface Time extends LeaseClock {
         return ThreadLocalRandom.current();
     }
 
-    /** The jitter factor of the engine's own backoffs. Reactor draws it from a source that cannot be seeded. */
-    default double backoffJitter() {
-        return 0.5;
-    }
-
     /** Reactor's jitter cannot be seeded, so a simulation replaces it. The backoff must have its scheduler already. */
     default Retry backoff(RetryBackoffSpec backoff) {
         return backoff;
