@@ -24,8 +24,9 @@ import reactor.core.publisher.Mono;
  * long as it is cut off from them, and for some seconds after any failover.
  *
  * <p>Each Sentinel is polled over a connection that is kept, because the documented ACL allows no subscription.
- * {@link FailoverDetector} says what the answers mean. A Sentinel that fails may be the only one to tell of the next
- * failover, so it is tried again within seconds for as long as it takes. Only the warnings about it are rare.
+ * It answers with its <i>epoch</i>, a number that rises with each failover, and {@link FailoverDetector} says what the
+ * answers mean. A Sentinel that fails may be the only one to tell of the next failover, so it is tried again within
+ * seconds for as long as it takes. Only the warnings about it are rare.
  *
  * <p>Other processes grant locks on the old primary until they notice too, and the new one never hears of those. So
  * acquisitions wait for {@link #HOLD_OFF}, in which the others move, renew their leases and cancel the work of those
@@ -84,7 +85,10 @@ final class SentinelWatch {
                 .take(CLOSE_TIMEOUT, Time.SYSTEM.timers());
     }
 
-    /** The socket can be out of reach, and a listener is skipped when one of the application's throws before it. */
+    /**
+     * Has two sources, because either can fail: the socket is in a private field of Lettuce, and our listener is
+     * skipped when one of the application's throws before it.
+     */
     private @Nullable SocketAddress addressInUse() {
         StatefulConnection<?, ?> connection = server.connection();
         if (connection == null || !connection.isOpen()) {
