@@ -76,6 +76,22 @@ class LostReleaseTest {
     }
 
     @Test
+    void keyThatNowHasAnotherTypeIsNotReadAgain() {
+        RedisServer server = deployment.own(EmbeddedRedis.start());
+        FaultProxy address = deployment.own(FaultProxy.to(server));
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(address.uri()));
+        RedisLock lost = locks.acquireOrFail(KEYS[0], HOUR).block(Await.PATIENCE);
+        lost.release().then(locks.acquireOrFail("foreign", HOUR)).flatMap(RedisLock::release).block(Await.PATIENCE);
+        deployment.at(server).set(KEYS[0], lost.value());
+        deployment.at(server).hset("foreign", "holder", "another library");
+
+        address.cut();
+        awaitReleases(server);
+
+        assertThat(deployment.at(server).info("errorstats").lines()).contains("errorstat_WRONGTYPE:count=1");
+    }
+
+    @Test
     void releasesFollowAPrimaryThatIsDemotedAndKeepsItsClients() {
         ReplicatedRedis redis = deployment.own(ReplicatedRedis.start(1));
         RedisNode old = redis.primary();

@@ -76,11 +76,6 @@ public final class Closing {
         return over;
     }
 
-    /** Completes when it is. */
-    Mono<Void> over() {
-        return whenOver.asMono();
-    }
-
     /**
      * Goes through the phases. To be subscribed to once.
      *

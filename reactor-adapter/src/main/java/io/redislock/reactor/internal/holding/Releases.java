@@ -219,7 +219,13 @@ public final class Releases {
                 return Mono.error(unreachable);
             }
             return shared ? store.inspection().leases(key, timeout).map(stored -> stored.leases().keySet())
-                    : store.query(key, timeout).map(answer -> answer.reply().map(Set::of).orElse(Set.of()));
+                    : store.query(key, timeout).map(answer -> answer.reply().map(Set::of).orElse(Set.of()))
+                            .onErrorReturn(ReplayTarget::keyHasAnotherType, Set.of());
+        }
+
+        private static boolean keyHasAnotherType(Throwable failure) {
+            Throwable reply = failure.getCause();
+            return reply != null && String.valueOf(reply.getMessage()).startsWith("WRONGTYPE");
         }
 
         @Override
