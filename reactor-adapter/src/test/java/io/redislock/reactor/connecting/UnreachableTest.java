@@ -44,7 +44,7 @@ class UnreachableTest {
             "withLockMany", (locks, key) -> locks.withLockMany(key, lock -> Mono.just("worked")).collectList()));
 
     @RegisterExtension
-    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn();
+    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn().withNewLocksForEachTest();
 
     private final String key = FIXTURE.freshKey();
 

@@ -43,7 +43,8 @@ class FencingTokenTest {
     private static final Duration DAY = Duration.ofHours(24);
 
     @RegisterExtension
-    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn("save \"\"", "appendonly no");
+    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn("save \"\"", "appendonly no")
+            .withNewLocksForEachTest();
 
     private final ReactiveRedisLocks locks = FIXTURE.locks();
     private final String key = FIXTURE.freshKey();

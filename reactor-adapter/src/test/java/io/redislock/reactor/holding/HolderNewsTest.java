@@ -39,7 +39,7 @@ class HolderNewsTest {
     private static final LockOptions RENEWED = HELD.expiry(Duration.ofSeconds(6)).autoRenew(Duration.ofHours(1));
 
     @RegisterExtension
-    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn();
+    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn().withNewLocksForEachTest();
 
     private final ReactiveRedisLocks locks = FIXTURE.locks();
     private final String key = FIXTURE.freshKey();

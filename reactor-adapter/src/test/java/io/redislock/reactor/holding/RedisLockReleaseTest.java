@@ -19,7 +19,8 @@ class RedisLockReleaseTest {
     private static final Duration EXPIRY = Duration.ofSeconds(60);
 
     @RegisterExtension
-    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn("appendonly yes", "appendfsync always");
+    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn("appendonly yes", "appendfsync always")
+            .withNewLocksForEachTest();
 
     private final ReactiveRedisLocks locks = FIXTURE.locks();
     private final RedisCommands<String, String> redis = FIXTURE.redis();

@@ -18,7 +18,7 @@ import static org.assertj.core.api.Assertions.catchThrowable;
 class HostileKeysTest {
 
     @RegisterExtension
-    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn();
+    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn().withNewLocksForEachTest();
 
     static Stream<String> keys() {
         return Stream.of(

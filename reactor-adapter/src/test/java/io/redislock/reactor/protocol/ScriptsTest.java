@@ -54,7 +54,7 @@ class ScriptsTest {
     private static final long LAST_TOKEN = 9_000_000_000_000_000L;
 
     @RegisterExtension
-    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn();
+    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn().withNewLocksForEachTest();
 
     private final RedisCommands<String, String> redis = FIXTURE.redis();
     private final ReactiveRedisLocks locks = FIXTURE.locks();

@@ -65,6 +65,7 @@ public final class LocksFixture implements BeforeAllCallback, AfterEachCallback,
     private final List<FaultProxy> proxies = new ArrayList<>();
     private final Deque<Runnable> afterEach = new ArrayDeque<>();
     private final Deque<Runnable> afterAll = new ArrayDeque<>();
+    private boolean newLocksForEachTest;
     private String prefix;
     private RedisServer server;
     private RedisClient client;
@@ -85,6 +86,15 @@ public final class LocksFixture implements BeforeAllCallback, AfterEachCallback,
     /** For tests that change or count what a server has but once, or pause it. */
     public static LocksFixture onAServerOfItsOwn(String... config) {
         return new LocksFixture(() -> RedisServer.start(config), true);
+    }
+
+    /**
+     * For tests that flush the server or cut its connections. Locks then replay their recent releases for some seconds,
+     * and the next test would count those commands.
+     */
+    public LocksFixture withNewLocksForEachTest() {
+        newLocksForEachTest = true;
+        return this;
     }
 
     @Override
@@ -117,6 +127,11 @@ public final class LocksFixture implements BeforeAllCallback, AfterEachCallback,
         proxies.forEach(FaultProxy::reset);
         proxies.clear();
         runAll(afterEach);
+        if (newLocksForEachTest) {
+            locks.close().block(Await.PATIENCE);
+            locks = builder().defaults(PATIENT).build();
+            settle(locks, prefix);
+        }
     }
 
     @Override

@@ -23,6 +23,7 @@ import io.redislock.testsupport.ReplicatedRedis;
 import io.redislock.testsupport.Sentinels;
 import java.time.Duration;
 import java.util.List;
+import java.util.UUID;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -89,6 +90,31 @@ class LostReleaseTest {
         awaitReleases(server);
 
         assertThat(deployment.at(server).info("errorstats").lines()).contains("errorstat_WRONGTYPE:count=1");
+    }
+
+    @Test
+    void replayLeavesNoFreeKeyInTheTrackingTable() {
+        RedisServer server = deployment.own(EmbeddedRedis.start());
+        FaultProxy address = deployment.own(FaultProxy.to(server));
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(address.uri()));
+        RedisLock lost = locks.acquireOrFail(KEYS[0], HOUR).block(Await.PATIENCE);
+        lost.release().block(Await.PATIENCE);
+        for (LockOptions kind : List.of(HOUR, HOUR.readLock(), HOUR.permits(2))) {
+            locks.acquireOrFail("free:" + UUID.randomUUID(), kind).flatMap(RedisLock::release).block(Await.PATIENCE);
+        }
+        deployment.at(server).set(KEYS[0], lost.value());
+        long before = trackedKeys(server);
+
+        address.cut();
+        awaitReleases(server);
+
+        assertThat(trackedKeys(server)).isLessThanOrEqualTo(before);
+        assertThat(deployment.at(server).scan().getKeys()).noneMatch(key -> key.startsWith("free:"));
+    }
+
+    private long trackedKeys(RedisServer server) {
+        return deployment.at(server).info("stats").lines().filter(line -> line.startsWith("tracking_total_keys:"))
+                .mapToLong(line -> Long.parseLong(line.substring(line.indexOf(':') + 1))).findAny().orElseThrow();
     }
 
     @Test

@@ -37,7 +37,7 @@ class WakeUpTest {
     private static final Duration MOMENT = Duration.ofMillis(100);
 
     @RegisterExtension
-    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn();
+    static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn().withNewLocksForEachTest();
 
     private final ReactiveRedisLocks locks = FIXTURE.locks();
     private final String key = FIXTURE.freshKey();

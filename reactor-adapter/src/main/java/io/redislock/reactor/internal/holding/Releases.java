@@ -215,17 +215,7 @@ public final class Releases {
         @Override
         public Mono<Set<String>> owners(LockKey key, boolean shared) {
             StoreFailure unreachable = store.unreachable(key, timeout);
-            if (unreachable != null) {
-                return Mono.error(unreachable);
-            }
-            return shared ? store.inspection().leases(key, timeout).map(stored -> stored.leases().keySet())
-                    : store.query(key, timeout).map(answer -> answer.reply().map(Set::of).orElse(Set.of()))
-                            .onErrorReturn(ReplayTarget::keyHasAnotherType, Set.of());
-        }
-
-        private static boolean keyHasAnotherType(Throwable failure) {
-            Throwable reply = failure.getCause();
-            return reply != null && String.valueOf(reply.getMessage()).startsWith("WRONGTYPE");
+            return unreachable != null ? Mono.error(unreachable) : store.owners(key, shared, timeout);
         }
 
         @Override

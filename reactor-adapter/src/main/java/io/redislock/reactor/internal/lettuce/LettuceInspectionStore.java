@@ -23,6 +23,15 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
             local value = redis.pcall('GET', KEYS[1])
             return string.format('%.0f ', life) .. (type(value) == 'string' and string.sub(value, 1, 65536) or '')""";
 
+    /**
+     * Goes before {@link #READ_LOCK}, and recognizes a free key without reading it. Redis would track that key until it
+     * is written again, which may be never. A server that refuses the write is read as usual.
+     */
+    private static final String UNLESS_FREE = """
+            local taken = redis.pcall('SET', KEYS[1], '', 'NX', 'PX', 1)
+            if taken and taken.ok then redis.call('DEL', KEYS[1]) return false end
+            """;
+
     /** Redis tracks a key that was read until it is written, which the note of a short lock would never be. */
     private static final String READ_NOTE = """
             local note = redis.call('GET', KEYS[1])
@@ -31,7 +40,16 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
 
     @Override
     public Mono<StoredLock> leases(LockKey key, Duration timeout) {
-        return call(StoreRequest.eval(READ_LOCK, key.onTheWire()), false, timeout)
+        return read(READ_LOCK, key, timeout);
+    }
+
+    /** For reading thousands of keys, most of them free, without filling the server's tracking table. */
+    Mono<StoredLock> leasesUntrackedIfFree(LockKey key, Duration timeout) {
+        return read(UNLESS_FREE + READ_LOCK, key, timeout);
+    }
+
+    private Mono<StoredLock> read(String script, LockKey key, Duration timeout) {
+        return call(StoreRequest.eval(script, key.onTheWire()), false, timeout)
                 .map(reply -> reply.map(text -> text.split(" ", 2))
                         .map(parts -> StoredLock.parse(parts[1], Long.parseLong(parts[0])))
                         .orElse(StoredLock.FREE));

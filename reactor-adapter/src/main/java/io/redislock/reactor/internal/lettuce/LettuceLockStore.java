@@ -29,6 +29,7 @@ import io.redislock.reactor.internal.store.Subscriptions;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -175,6 +176,12 @@ public final class LettuceLockStore implements LockStore, Windowed {
     @Override
     public Mono<Answer<Optional<String>>> query(LockKey key, Duration timeout) {
         return new StoreCall<>(connections, StoreRequest.get(key.onTheWire()), value -> value, timeout);
+    }
+
+    @Override
+    public Mono<Set<String>> owners(LockKey key, boolean shared, Duration timeout) {
+        return new LettuceInspectionStore(connections).leasesUntrackedIfFree(key, timeout)
+                .map(stored -> stored.leases().keySet());
     }
 
     @Override

@@ -10,6 +10,7 @@ import io.redislock.internal.protocol.TakeReply;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
@@ -138,6 +139,16 @@ public interface LockStore {
 
     /** The value that the key holds, if there is one. Only reads. */
     Mono<Answer<Optional<String>>> query(LockKey key, Duration timeout);
+
+    /**
+     * The owner values that the key has. Unlike {@link #query}, this need not watch a free key.
+     *
+     * @param shared whether those of readers and permits are needed too
+     */
+    default Mono<Set<String>> owners(LockKey key, boolean shared, Duration timeout) {
+        return shared ? inspection().leases(key, timeout).map(stored -> stored.leases().keySet())
+                : query(key, timeout).map(answer -> answer.reply().map(Set::of).orElse(Set.of()));
+    }
 
     /**
      * Closes what the store opened, completes when that is done. Commands in flight and later ones fail. Idempotent.
