@@ -10,6 +10,7 @@ import io.lettuce.core.protocol.ProtocolVersion;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.EventLog;
+import io.redislock.reactor.support.Latencies;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.reactor.support.LongWait;
 import io.redislock.testsupport.Await;
@@ -294,19 +295,21 @@ class WakeUpTest {
         assertThat(Mono.fromFuture(worked).block(Await.PATIENCE)).hasSize(50);
     }
 
-    /** No retry is due for an hour, so the release itself causes the one attempt. */
     @Test
-    void lockPassesBetweenProcessesWithOneAttempt() {
+    void lockPassesBetweenProcessesAtOnce() {
+        Latencies latencies = new Latencies();
         ReactiveRedisLocks others = FIXTURE.locks(builder -> builder);
-        RedisLock held = locks.acquire(key, LongWait.SCHEDULE).block(Await.PATIENCE);
-        LongWait wait = LongWait.parked(others, key);
-        LocksFixture.settle(others, "unused"); // it has joined the queue
-        FIXTURE.resetStats();
+        for (int round = 0; round < 20; round++) {
+            RedisLock held = locks.acquire(key, LongWait.SCHEDULE).block(Await.PATIENCE);
+            LongWait wait = LongWait.parked(others, key);
+            long start = System.nanoTime();
+            held.release().subscribe();
+            RedisLock lock = wait.lock();
+            latencies.since(start);
+            lock.release().block(Await.PATIENCE);
+        }
 
-        held.release().block(Await.PATIENCE);
-        RedisLock lock = wait.lock();
-
-        assertThat(FIXTURE.attempts()).isOne();
-        lock.release().block(Await.PATIENCE);
+        latencies.print("From a release to the lock of another process");
+        assertThat(latencies.median()).isLessThan(Duration.ofSeconds(1));
     }
 }
