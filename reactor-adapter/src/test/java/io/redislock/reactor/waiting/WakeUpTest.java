@@ -10,7 +10,6 @@ import io.lettuce.core.protocol.ProtocolVersion;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.EventLog;
-import io.redislock.reactor.support.Latencies;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.reactor.support.LongWait;
 import io.redislock.testsupport.Await;
@@ -295,21 +294,21 @@ class WakeUpTest {
         assertThat(Mono.fromFuture(worked).block(Await.PATIENCE)).hasSize(50);
     }
 
+    /** No retry is due for an hour, so the release itself causes the one attempt. */
     @Test
-    void lockPassesBetweenProcessesAtOnce() {
-        Latencies latencies = new Latencies();
+    void lockPassesBetweenProcessesWithOneAttempt() {
         ReactiveRedisLocks others = FIXTURE.locks(builder -> builder);
-        for (int round = 0; round < 20; round++) {
-            RedisLock held = locks.acquire(key, LongWait.SCHEDULE).block(Await.PATIENCE);
-            LongWait wait = LongWait.parked(others, key);
-            long start = System.nanoTime();
-            held.release().subscribe();
-            RedisLock lock = wait.lock();
-            latencies.since(start);
-            lock.release().block(Await.PATIENCE);
-        }
+        // A connection's second acquisition tries SET NX GET. Redis 6.2 refuses that, which would count as an attempt.
+        others.withLock(FIXTURE.freshKey(), Mono::just).repeat(1).blockLast(Await.PATIENCE);
+        RedisLock held = locks.acquire(key, LongWait.SCHEDULE).block(Await.PATIENCE);
+        LongWait wait = LongWait.parked(others, key);
+        LocksFixture.settle(others, "unused"); // it has joined the queue
+        FIXTURE.resetStats();
 
-        latencies.print("From a release to the lock of another process");
-        assertThat(latencies.median()).isLessThan(Duration.ofSeconds(1));
+        held.release().block(Await.PATIENCE);
+        RedisLock lock = wait.lock();
+
+        assertThat(FIXTURE.attempts()).isOne();
+        lock.release().block(Await.PATIENCE);
     }
 }
