@@ -6,6 +6,7 @@ import io.lettuce.core.ClientOptions;
 import io.lettuce.core.KillArgs;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
+import io.lettuce.core.SetArgs;
 import io.lettuce.core.protocol.CommandType;
 import io.lettuce.core.protocol.ProtocolVersion;
 import io.redislock.LockOptions;
@@ -31,6 +32,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
 
 /** A replica is promoted that has some locks and lacks their releases. Their holder makes no further call. */
 class LostReleaseTest {
@@ -139,6 +141,41 @@ class LostReleaseTest {
         releaseUnreplicated(deployment.locks(RedisURI.create(sentinels.uri())), redis.primary(), replica);
 
         assertReleasesFollow(redis.primary(), replica, sentinels::failover);
+    }
+
+    /** At the pace for a mere reconnect, the later keys would take 75 seconds. */
+    @Test
+    @Tag("slow")
+    void releasesFollowSentinelQuicklyAfterACrash() {
+        ReplicatedRedis redis = deployment.own(ReplicatedRedis.start(1));
+        Sentinels sentinels = deployment.own(Sentinels.watch(redis));
+        RedisNode old = redis.primary();
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(sentinels.uri()));
+        releaseUnreplicated(locks, old, redis.nodes().get(1));
+        Flux.range(0, 750).flatMap(call -> locks.withLock("later:" + call, HOUR, Mono::just)).blockLast(Await.PATIENCE);
+
+        old.kill();
+
+        awaitReleases(sentinels.primaryOtherThan(old));
+    }
+
+    @Test
+    void lostPermitsAreFreedBesideALiveOneWhileMemoryIsFull() {
+        RedisServer server = deployment.own(EmbeddedRedis.start());
+        FaultProxy address = deployment.own(FaultProxy.to(server));
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(address.uri()));
+        List<RedisLock> permits =
+                locks.acquireOrFail("pool", HOUR.permits(3)).repeat(2).collectList().block(Await.PATIENCE);
+        String withAll = deployment.at(server).get("pool");
+        permits.get(0).release().then(permits.get(1).release()).block(Await.PATIENCE);
+        deployment.at(server).set("pool", withAll, SetArgs.Builder.keepttl());
+        deployment.at(server).configSet("maxmemory", "1");
+
+        address.cut();
+
+        Await.until("the released permits are gone", () -> permits.subList(0, 2).stream()
+                .noneMatch(released -> deployment.at(server).get("pool").contains(released.value())));
+        assertThat(permits.get(2).release().block(Await.PATIENCE)).isTrue();
     }
 
     @ParameterizedTest

@@ -84,6 +84,10 @@ final class Tracking implements PushListener {
         watcher.unwatched(keys);
     }
 
+    void mayHaveLostWrites() {
+        watcher.mayHaveLostWrites(keys);
+    }
+
     void primaryReplaced() {
         watcher.primaryReplaced(keys);
     }
