@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.LockOptions;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.EventLog;
+import io.redislock.reactor.support.FaultyLockStore.Fault;
 import io.redislock.reactor.support.FaultyLockStore;
 import io.redislock.reactor.support.VirtualLocks;
 import java.time.Duration;
@@ -193,6 +194,76 @@ class ReleaseReplayTest {
         virtual.pass(MINUTE);
 
         assertThat(store.value("key")).contains(value);
+    }
+
+    @ParameterizedTest(name = "value reused: {0}")
+    @ValueSource(booleans = {false, true})
+    void secondReplayTakesOverTheReleasesThatHaveAgedOutSinceTheFirst(boolean reused) {
+        String value = release("key", OPTIONS);
+        store.put("key", value, MINUTE);
+        IntStream.range(0, 200).forEach(call -> release("key:" + call, OPTIONS));
+        store.reconnect();
+        for (int second = 0; second < 17; second++) {
+            virtual.pass(SECOND);
+            release("other", OPTIONS);
+        }
+
+        store.reconnect();
+        if (reused) {
+            virtual.locks.extend("key", value, HOUR).block();
+        }
+        virtual.pass(SECOND.multipliedBy(5));
+
+        assertThat(store.value("key").isPresent()).isEqualTo(reused);
+    }
+
+    /** The list has room for 64 of these keys. */
+    @Test
+    void releasesThatReplaysTakeOverFromEachOtherAreBounded() {
+        for (int reconnect = 0; reconnect < 5; reconnect++) {
+            String prefix = "k".repeat(32_664) + reconnect;
+            IntStream.range(100, 164).forEach(call -> release(prefix + call, OPTIONS));
+            store.reconnect();
+        }
+
+        assertThat(replayedWithin(SECOND.multipliedBy(10))).isEqualTo(2 * 64);
+    }
+
+    @Test
+    void lostReleaseIsRepeatedUntilItIsServed() {
+        store.put("key", release("key", OPTIONS), MINUTE);
+        store.latency(Duration.ofMillis(1));
+        store.failOver();
+        store.faults(Fault.REFUSED);
+
+        virtual.pass(SECOND.dividedBy(2));
+        assertThat(store.value("key")).isPresent();
+        virtual.pass(SECOND);
+        assertThat(store.value("key")).isEmpty();
+    }
+
+    @Test
+    void releaseThatMayHaveRunTwiceIsReplayed() {
+        RedisLock lock = virtual.locks.acquireOrFail("key", OPTIONS).block();
+        store.faults(Fault.RESENT);
+        assertThat(lock.release().block()).isFalse();
+        store.put("key", lock.value(), MINUTE);
+
+        replayedWithin(SECOND);
+
+        assertThat(store.value("key")).isEmpty();
+    }
+
+    @Test
+    void valueThatIsReusedOnAnotherKeyIsStillReplayedOnItsOwn() {
+        String value = release("key", OPTIONS);
+        store.put("key", value, MINUTE);
+        virtual.locks.take("other", value, HOUR).block();
+
+        replayedWithin(SECOND);
+
+        assertThat(store.value("key")).isEmpty();
+        assertThat(store.value("other")).contains(value);
     }
 
     @ParameterizedTest

@@ -37,6 +37,18 @@ class ReusedValueTest {
         assertKeyIsKeptBy(virtual.locks.take("key", lock.value(), HOUR));
     }
 
+    /** An acquisition that was sent twice is released twice. */
+    @Test
+    void neitherOfTwoReleasesIsReplayed() {
+        store.faults(FaultyLockStore.Fault.RESENT);
+        RedisLock lock = virtual.locks.acquireOrFail("key").block();
+        lock.release().block();
+        store.put("key", lock.value(), HOUR); // the copy has run late
+        virtual.pass(Duration.ofSeconds(1));
+
+        assertKeyIsKeptBy(virtual.locks.take("key", lock.value(), HOUR));
+    }
+
     @Test
     void releaseInFlightIsNotReplayed() {
         RedisLock lock = virtual.locks.acquireOrFail("key").block();

@@ -6,8 +6,10 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -142,9 +144,28 @@ final class RecentReleases {
                 .filter(affected.or(entry -> earlier != null && !earlier.dueFor(entry.key).isEmpty())).toList();
         if (!due.isEmpty()) { // slots can move between the two passes
             Replay next = new Replay(clock, target, due, fast || earlier != null && earlier.isFast());
-            stopReplay();
+            if (earlier != null) {
+                carryOverDropped(earlier, next);
+                earlier.stop();
+            }
             replay = next;
             next.start();
+        }
+    }
+
+    /**
+     * A slow replay outlasts the window, so it can have releases that this list has dropped since. They have a bound of
+     * their own, or a connection that keeps breaking would pile them up.
+     */
+    private void carryOverDropped(Replay earlier, Replay next) {
+        Set<Entry> listed = new HashSet<>(entries);
+        long now = clock.nanoTime();
+        int room = MOST_BYTES;
+        for (Entry entry : earlier.due()) {
+            if (!listed.contains(entry) && !entry.isObsolete(now) && entry.bytes() <= room) {
+                room -= entry.bytes();
+                next.append(entry);
+            }
         }
     }
 

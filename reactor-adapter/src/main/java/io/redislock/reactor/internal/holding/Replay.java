@@ -65,7 +65,12 @@ final class Replay {
         this.fast = fast;
         this.roundNanos =
                 Math.min(LONGEST_ROUND_NANOS, RELEASES_PER_ROUND * RecentReleases.WINDOW_NANOS / releases.size());
-        releases.forEach(release -> due.computeIfAbsent(release.key, first -> new ArrayList<>(1)).add(release));
+        releases.forEach(this::append);
+    }
+
+    /** Adds an older release before the start. The pace stays that of the recent ones. */
+    synchronized void append(Entry release) {
+        due.computeIfAbsent(release.key, first -> new ArrayList<>(1)).add(release);
     }
 
     void start() {
@@ -79,6 +84,11 @@ final class Replay {
 
     synchronized boolean isFast() {
         return fast && !due.isEmpty();
+    }
+
+    /** All releases that have yet to be checked. */
+    synchronized List<Entry> due() {
+        return due.values().stream().flatMap(List::stream).toList();
     }
 
     /** The releases of this key that have yet to be checked. */
