@@ -45,6 +45,20 @@ class FlightCallersTest {
     }
 
     @Test
+    void callerThatLeavesWhileTheResultIsHandedOutAffectsNoOther() {
+        CompletableFuture<String> first = entry.get(locks);
+        CompletableFuture<String> leaving = entry.get(locks);
+        CompletableFuture<String> last = entry.get(locks);
+        first.thenRun(() -> leaving.cancel(true));
+
+        entry.result.tryEmitValue("built");
+
+        assertThat(leaving).isCancelled();
+        assertThat(last).isCompletedWithValue("built");
+        assertThat(virtual.store.value(KEY)).isEmpty();
+    }
+
+    @Test
     void impatientCallersCauseOneBuild() {
         Mono<String> call = entry.call(locks);
         Mono.delay(Duration.ofMillis(1500)).subscribe(due -> entry.result.tryEmitValue("built"));

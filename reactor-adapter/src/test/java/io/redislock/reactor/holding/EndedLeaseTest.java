@@ -18,6 +18,7 @@ import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
@@ -65,6 +66,32 @@ class EndedLeaseTest {
                 read -> read.release().then(locks.withLock("key", write -> Mono.just(write.isAcquired()))));
 
         assertThat(call.toFuture()).isCompletedWithValue(true);
+    }
+
+    @Test
+    void reentrantCallGetsNoNewLeaseAfterTheReleaseHasFoundALoss() {
+        AtomicReference<Throwable> ofInner = new AtomicReference<>();
+
+        locks.withLock("key", outer -> outer.release().doFirst(virtual.store::flush)
+                        .then(locks.withLock("key", OPTIONS.reentrant(), Mono::just).doOnError(ofInner::set)))
+                .onErrorComplete().subscribe();
+
+        assertThat(ofInner.get()).isInstanceOf(LockLostException.class);
+        assertThat(virtual.store.acquisitions()).isOne();
+    }
+
+    @Test
+    void releaseThatIsAnsweredAfterItWasGivenUpLeavesTheNextHolderAlone() {
+        RedisLock first = locks.acquire("key").block();
+        virtual.store.faults(Fault.LATE);
+        first.release().subscribe();
+        virtual.pass(OPTIONS.expiry().multipliedBy(2));
+        RedisLock next = locks.acquire("key").block();
+
+        virtual.store.runLate();
+
+        assertThat(next.isAcquired()).isTrue();
+        assertThat(virtual.store.value("key")).contains(next.value());
     }
 
     @Test

@@ -1,5 +1,6 @@
 package io.redislock.reactor.holding;
 
+import io.redislock.LockListener;
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.LockState;
@@ -10,6 +11,7 @@ import io.redislock.reactor.StoreLocks;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.Replicated;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.support.EventLog;
 import io.redislock.reactor.support.FaultyLockStore.Fault;
 import io.redislock.reactor.support.SuspendableClock;
 import io.redislock.reactor.support.VirtualLocks;
@@ -23,6 +25,8 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 
 import static org.assertj.core.api.Assertions.assertThat;
@@ -38,7 +42,9 @@ class ReplicatedLeaseTest {
     private final LockStore store = (LockStore) Proxy.newProxyInstance(getClass().getClassLoader(),
             new Class<?>[] {LockStore.class}, (proxy, method, args) -> method.getName().equals("replicated")
                     ? replicated((Duration) args[3]) : method.invoke(virtual.store, args));
-    private final ReactiveRedisLocks locks = StoreLocks.on(store, new ReactorClock(), builder -> { });
+    private final EventLog events = new EventLog();
+    private final ReactiveRedisLocks locks =
+            StoreLocks.on(store, new ReactorClock(), builder -> builder.listener(events));
 
     private Mono<Void> replicas = Mono.empty();
     private Replicated outcome = Replicated.ACKNOWLEDGED;
@@ -136,6 +142,54 @@ class ReplicatedLeaseTest {
         assertUnavailable(suspended.acquire("key").toFuture(), "it was lost (EXPIRED)");
         assertThat(virtual.store.value("key")).isEmpty();
         suspended.close().subscribe();
+    }
+
+    @ParameterizedTest(name = "acknowledged: {0}")
+    @ValueSource(booleans = {true, false})
+    void answerOfTheReplicasThatLosesToACancelChangesNothing(boolean acknowledged) {
+        virtual.store.latency(Duration.ofMillis(1));
+        Disposable call = locks.acquire("key", OPTIONS).subscribe();
+        replicas = Mono.fromRunnable(call::dispose)
+                .then(acknowledged ? Mono.empty() : Mono.error(StoreFailure.outcomeUnknown("refused", null)));
+
+        virtual.pass(SECOND);
+
+        assertThat(events.names()).containsExactly("abandoned");
+        assertThat(virtual.store.value("key")).isEmpty();
+    }
+
+    @Test
+    void cancelThatLosesToTheAcknowledgementReleasesOnce() {
+        Disposable.Swap call = Disposables.swap();
+        ReactiveRedisLocks cancelling = StoreLocks.on(store, new ReactorClock(), OPTIONS, events, new LockListener() {
+            @Override
+            public void acquired(String name, String key, Duration waited, long attempts) {
+                call.dispose();
+            }
+        });
+        virtual.store.latency(Duration.ofMillis(1));
+
+        call.update(cancelling.acquire("key").subscribe());
+        virtual.pass(SECOND);
+
+        assertThat(events.names()).containsExactly("acquired", "released");
+        assertThat(virtual.store.value("key")).isEmpty();
+        cancelling.close().subscribe();
+    }
+
+    /** One command grants both leases, and the second reader leaves while the first begins to wait. */
+    @Test
+    void readerThatLeavesBetweenItsGrantAndTheWaitForReplicasIsReleased() {
+        RedisLock writer = locks.acquire("key", OPTIONS).block();
+        CompletableFuture<RedisLock> staying = locks.acquire("key", OPTIONS.readLock()).toFuture();
+        replicas = Mono.fromRunnable(locks.acquire("key", OPTIONS.readLock()).subscribe()::dispose);
+
+        writer.release().subscribe();
+        virtual.pass(SECOND);
+        staying.getNow(null).release().subscribe();
+
+        assertThat(events.names()).containsOnlyOnce("abandoned");
+        assertThat(virtual.store.value("key")).isEmpty();
     }
 
     @Test

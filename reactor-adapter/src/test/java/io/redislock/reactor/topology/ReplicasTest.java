@@ -239,6 +239,16 @@ class ReplicasTest {
         get(restricted.acquireOrFail(key, ONE));
     }
 
+    @Test
+    void keyPatternThatExcludesTheMarkerGrantsNothing() {
+        deployment.run(primary, CommandType.ACL, "SETUSER exact on >secret ~" + key + " +@all");
+        ReactiveRedisLocks restricted = deployment.locks(Deployment.as("exact", primary.uri()));
+
+        assertThatThrownBy(() -> get(restricted.acquireOrFail(key, ONE))).isInstanceOf(LockUnavailableException.class)
+                .hasMessageContaining("The key pattern must end in *");
+        awaitReleased();
+    }
+
     private ReactiveRedisLocks withDefaults(LockOptions defaults) {
         ReactiveRedisLocks made = ReactiveRedisLocks.builder(client).defaults(defaults).build();
         deployment.own((AutoCloseable) () -> get(made.close()));

@@ -15,6 +15,7 @@ import io.redislock.reactor.internal.lettuce.connection.OwnConnection;
 import io.redislock.reactor.internal.lettuce.connection.TestConnections;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.Replicated;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
@@ -65,6 +66,21 @@ class ReplicasTopologyTest {
         awaitFailure("a second connection reached another server",
                 () -> store.replicated(key, taken, RequiredReplicas.of(ONE), Duration.ofMillis(300))
                         .onErrorMap(failure -> Unavailable.unavailable(key, failure)));
+    }
+
+    @Test
+    void writeOfAnEndedOrUnknownSessionIsNeverAcknowledged() {
+        EmbeddedRedis server = deployment.own(EmbeddedRedis.start());
+        RedisClient client = deployment.own(RedisClient.create(server.uri()));
+        LockStore store = new LettuceLockStore(TestConnections.toPrimary(client.connect(), Mono.never()));
+        LockKey key = LockKey.of("", "key");
+        Answer<?> taken = get(store.take(key, "value", ONE.expiry(), Await.PATIENCE));
+        get(store.close());
+
+        for (Answer<?> write : List.of(taken, new Answer<>(taken.reply(), false))) {
+            assertThat(get(store.replicated(key, write, RequiredReplicas.of(ONE), Await.PATIENCE)))
+                    .isEqualTo(Replicated.INTERRUPTED);
+        }
     }
 
     @Test

@@ -19,6 +19,7 @@ import reactor.core.publisher.Mono;
 import reactor.test.scheduler.VirtualTimeScheduler;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 /**
  * Reactor throws what the JVM calls fatal, a missing class for instance, right through every operator. What one
@@ -60,6 +61,20 @@ class FatalErrorTest {
         }
         assertThat(lock.extend(Duration.ofSeconds(30)).block(Await.PATIENCE)).isTrue();
         assertThat(lock.release().block(Await.PATIENCE)).isTrue();
+    }
+
+    @Test
+    void errorOfAnExtensionThatIsGivenUpDoesNotStopTheRelease() {
+        RedisLock lock = acquire("key");
+        virtual.store.latency(Duration.ofMillis(10));
+        lock.extend(Duration.ofHours(1)).map(FatalErrorTest::missingClass).subscribe();
+        lock.extend(Duration.ofHours(1)).subscribe(signals::add);
+
+        catchThrowable(lock.release()::subscribe);
+        pass(Duration.ofSeconds(1));
+
+        assertThat(signals).containsExactly(false);
+        assertThat(virtual.store.value("key")).isEmpty();
     }
 
     @Test

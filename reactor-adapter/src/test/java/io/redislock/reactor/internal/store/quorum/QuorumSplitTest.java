@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.LockInfo;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
+import io.redislock.internal.protocol.Sharing;
 import io.redislock.internal.protocol.TakeReply;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.LockStore;
@@ -102,6 +103,43 @@ class QuorumSplitTest {
 
         assertThat(taken).isCompletedWithValue(TakeReply.BUSY);
         assertThat(List.of(first, second, third)).allMatch(server -> server.value("key").isEmpty());
+    }
+
+    @Test
+    void splitTakeIsRepeatedOnceTheRivalHasLeft() {
+        assertThat(splitTake(KEY, "ours", Duration.ofMillis(1))).isCompletedWithValue(TakeReply.TAKEN);
+    }
+
+    @Test
+    void splitTakeIsNotRepeatedIfACopyOfItMayStillRun() {
+        second.faults(Fault.RESENT);
+
+        assertThat(splitTake(KEY, "ours", Duration.ofMillis(1))).isCompletedWithValue(TakeReply.BUSY);
+        assertThat(first.value("key")).isEmpty();
+    }
+
+    @Test
+    void splitTakeIsNotRepeatedAfterHalfOfItsTimeout() {
+        assertThat(splitTake(KEY, "ours", TIMEOUT.dividedBy(4).plusMillis(1))).isCompletedWithValue(TakeReply.BUSY);
+        assertThat(first.value("key")).isEmpty();
+    }
+
+    @Test
+    void splitTakeOfASharedKeyIsNotRepeated() {
+        assertThat(splitTake(KEY.with(Sharing.READERS), "r".repeat(32), Duration.ofMillis(1)))
+                .isCompletedWithValue(TakeReply.BUSY);
+        assertThat(first.value("key")).isEmpty();
+    }
+
+    /** Wins only the first server, which has this latency. The rival leaves the second at once. */
+    private CompletableFuture<TakeReply> splitTake(LockKey key, String value, Duration latency) {
+        second.put("key", "rival", LONG);
+        third.faults(Fault.REFUSED);
+        first.latency(latency);
+        CompletableFuture<TakeReply> taken = quorum.take(key, value, LONG, TIMEOUT).map(Answer::reply).toFuture();
+        second.delete("key");
+        time.advanceTimeBy(TIMEOUT);
+        return taken;
     }
 
     @Test
