@@ -47,6 +47,8 @@
       <plugin>
         <artifactId>maven-surefire-plugin</artifactId>
         <configuration>
+          <!-- The maintenance run mostly waits, so the other runs go on beside it. -->
+          <forkCount>2</forkCount>
           <redirectTestOutputToFile>false</redirectTestOutputToFile>
           <trimStackTrace>true</trimStackTrace>
           <systemPropertyVariables>
