@@ -217,6 +217,24 @@ class ReleaseReplayTest {
         assertThat(store.value("key").isPresent()).isEqualTo(reused);
     }
 
+    @Test
+    void replayThatOutlastsAllListedReleasesStillSparesAReusedValue() {
+        String value = release("key", OPTIONS);
+        IntStream.range(0, 400).forEach(call -> release("key:" + call, OPTIONS));
+        store.reconnect();
+        for (int second = 0; second < 17; second++) {
+            virtual.pass(SECOND);
+            release("brief", OPTIONS.expiry(SECOND));
+        }
+        virtual.pass(SECOND.multipliedBy(16));
+        store.reconnect();
+
+        assertThat(virtual.locks.take("key", value, HOUR).block()).isTrue();
+        virtual.pass(MINUTE);
+
+        assertThat(store.value("key")).contains(value);
+    }
+
     /** The list has room for 64 of these keys. */
     @Test
     void releasesThatReplaysTakeOverFromEachOtherAreBounded() {

@@ -130,7 +130,8 @@ final class RecentReleases {
     /** Whether nothing is left to replay, and the server has confirmed no release for a long time. */
     synchronized boolean isObsolete() {
         long now = clock.nanoTime();
-        return now - lastAnswerNanos > WINDOW_NANOS && entries.stream().allMatch(entry -> entry.isObsolete(now));
+        return now - lastAnswerNanos > WINDOW_NANOS && entries.stream().allMatch(entry -> entry.isObsolete(now))
+                && (replay == null || replay.due().isEmpty());
     }
 
     /** Replays the releases of these keys. It takes over from an unfinished replay, so their loads never add up. */
