@@ -67,6 +67,13 @@ class BenchmarksTest {
     }
 
     @Test
+    void aContextStartsWithAndWithoutTheAudit() {
+        assertThat(benchmarks.run("startup", "--seconds", "1")).isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(3).contains("without the audit", "of without");
+    }
+
+    @Test
     void eachKindIsComparedWithRedisson() {
         assertThat(benchmarks.run("kinds", "--seconds", "1")).isZero();
 

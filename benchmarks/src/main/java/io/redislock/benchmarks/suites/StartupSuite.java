@@ -6,6 +6,7 @@ import io.redislock.benchmarks.results.Row;
 import io.redislock.benchmarks.results.Samples;
 import io.redislock.benchmarks.results.Setting;
 import io.redislock.spring.boot.RedisLockAutoConfiguration;
+import io.redislock.spring.boot.internal.locked.LockedAudit;
 import java.io.IOException;
 import java.io.InputStream;
 import java.lang.invoke.MethodHandles;
@@ -53,7 +54,11 @@ final class StartupSuite implements Suite {
             }
             context.register(RedisLockAutoConfiguration.class);
             if (!audited) {
-                context.addBeanFactoryPostProcessor(beans -> context.removeBeanDefinition("redisLockAudit"));
+                context.addBeanFactoryPostProcessor(beans -> {
+                    // The advice depends on an audit. One that is not a bean is never shown the others.
+                    context.removeBeanDefinition(LockedAudit.BEAN_NAME);
+                    beans.registerResolvableDependency(LockedAudit.class, new LockedAudit(beans, true));
+                });
             }
             System.gc();
             long began = System.nanoTime();
