@@ -1,6 +1,7 @@
 package io.redislock.reactor.waiting;
 
 import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
@@ -41,7 +42,9 @@ final class CrowdedHeapApplication {
         ProcessHandle.current().parent().ifPresent(test -> test.onExit().thenRun(() -> System.exit(1)));
         try {
             List<byte[]> kept = tenured(Integer.parseInt(args[1]));
-            ReactiveRedisLocks locks = ReactiveRedisLocks.builder(RedisClient.create(args[0]))
+            RedisURI uri = RedisURI.create(args[0]);
+            uri.setTimeout(LONG); // on a busy machine, Redis stays paused for longer than Lettuce's default minute
+            ReactiveRedisLocks locks = ReactiveRedisLocks.builder(RedisClient.create(uri))
                     .defaults(LockOptions.defaults().expiry(LONG).commandTimeout(LONG).waitAtMost(LONG)).build();
             Flux.range(0, 1_000).concatMap(i -> call(locks, i)).blockLast();
             tenured(Integer.parseInt(args[2]));
@@ -70,8 +73,9 @@ final class CrowdedHeapApplication {
             garbage = new byte[garbageBytes];
             byte[] request = new byte[retainedBytes];
             call(locks, i).subscribe(value -> SERVED.incrementAndGet(), failure -> {
-                if (failure instanceof LockUnavailableException && failure.getMessage().contains("maxPending")
-                        && REFUSED.getAndIncrement() == 0) {
+                if (!(failure instanceof LockUnavailableException && failure.getMessage().contains("maxPending"))) {
+                    System.out.println("unexpected=" + failure);
+                } else if (REFUSED.getAndIncrement() == 0) {
                     System.out.println("refusal=" + failure.getMessage());
                 }
                 Reference.reachabilityFence(request);
