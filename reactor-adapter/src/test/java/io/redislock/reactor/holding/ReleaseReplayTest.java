@@ -183,12 +183,7 @@ class ReleaseReplayTest {
     @Test
     void valueThatIsReusedAfterItsReleaseHasAgedOutIsSparedByARunningReplay() {
         String value = release("key", OPTIONS);
-        IntStream.range(0, 200).forEach(call -> release("key:" + call, OPTIONS));
-        store.reconnect();
-        for (int second = 0; second < 17; second++) {
-            virtual.pass(SECOND);
-            release("other", OPTIONS);
-        }
+        ageOutDuringAReplay(200, OPTIONS);
 
         assertThat(virtual.locks.take("key", value, HOUR).block()).isTrue();
         virtual.pass(MINUTE);
@@ -201,12 +196,7 @@ class ReleaseReplayTest {
     void secondReplayTakesOverTheReleasesThatHaveAgedOutSinceTheFirst(boolean reused) {
         String value = release("key", OPTIONS);
         store.put("key", value, MINUTE);
-        IntStream.range(0, 200).forEach(call -> release("key:" + call, OPTIONS));
-        store.reconnect();
-        for (int second = 0; second < 17; second++) {
-            virtual.pass(SECOND);
-            release("other", OPTIONS);
-        }
+        ageOutDuringAReplay(200, OPTIONS);
 
         store.reconnect();
         if (reused) {
@@ -220,12 +210,7 @@ class ReleaseReplayTest {
     @Test
     void replayThatOutlastsAllListedReleasesStillSparesAReusedValue() {
         String value = release("key", OPTIONS);
-        IntStream.range(0, 400).forEach(call -> release("key:" + call, OPTIONS));
-        store.reconnect();
-        for (int second = 0; second < 17; second++) {
-            virtual.pass(SECOND);
-            release("brief", OPTIONS.expiry(SECOND));
-        }
+        ageOutDuringAReplay(400, OPTIONS.expiry(SECOND));
         virtual.pass(SECOND.multipliedBy(16));
         store.reconnect();
 
@@ -295,6 +280,16 @@ class ReleaseReplayTest {
         virtual.pass(MINUTE);
 
         assertThat(store.queries()).isEqualTo(remembered);
+    }
+
+    /** Starts a replay that has this many keys to check first. Other releases then push all of them off the list. */
+    private void ageOutDuringAReplay(int keysAhead, LockOptions ofTheOthers) {
+        IntStream.range(0, keysAhead).forEach(call -> release("key:" + call, OPTIONS));
+        store.reconnect();
+        for (int second = 0; second < 17; second++) {
+            virtual.pass(SECOND);
+            release("other", ofTheOthers);
+        }
     }
 
     /** Acquires and releases a lock, and returns its value. */
