@@ -221,15 +221,20 @@ class ReleaseReplayTest {
     }
 
     /** The list has room for 64 of these keys. */
-    @Test
-    void releasesThatReplaysTakeOverFromEachOtherAreBounded() {
+    @ParameterizedTest(name = "known failovers: {0}")
+    @CsvSource({"true, 128", "false, 64"})
+    void releasesThatReplaysTakeOverFromEachOtherAreBounded(boolean known, int kept) {
         for (int reconnect = 0; reconnect < 5; reconnect++) {
             String prefix = "k".repeat(32_664) + reconnect;
             IntStream.range(100, 164).forEach(call -> release(prefix + call, OPTIONS));
-            store.reconnect();
+            if (known) {
+                store.failOver();
+            } else {
+                store.reconnect();
+            }
         }
 
-        assertThat(replayedWithin(SECOND.multipliedBy(10))).isEqualTo(2 * 64);
+        assertThat(replayedWithin(SECOND.multipliedBy(10))).isEqualTo(kept);
     }
 
     @Test

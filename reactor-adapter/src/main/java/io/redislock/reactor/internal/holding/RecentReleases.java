@@ -155,13 +155,14 @@ final class RecentReleases {
     }
 
     /**
-     * A slow replay outlasts the window, so it can have releases that this list has dropped since. They have a bound of
-     * their own, or a connection that keeps breaking would pile them up.
+     * An unfinished replay can have releases that this list has dropped since. They are bounded, or a connection that
+     * keeps breaking would pile them up. A fast replay checks them within seconds, so it gets room of its own. A slow
+     * one needs over a minute for a full list before it reaches them, so it gets only the room that the list leaves.
      */
     private void carryOverDropped(Replay earlier, Replay next) {
         Set<Entry> listed = new HashSet<>(entries);
         long now = clock.nanoTime();
-        int room = MOST_BYTES;
+        int room = next.isFast() ? MOST_BYTES : MOST_BYTES - bytes;
         for (Entry entry : earlier.due()) {
             if (!listed.contains(entry) && !entry.isObsolete(now) && entry.bytes() <= room) {
                 room -= entry.bytes();
