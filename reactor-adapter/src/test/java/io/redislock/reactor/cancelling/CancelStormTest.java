@@ -4,10 +4,10 @@ import io.lettuce.core.ClientOptions;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.support.LocksFixture;
+import io.redislock.reactor.support.ProcessUsage;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.FaultProxy;
 import io.redislock.testsupport.Rounds;
-import java.lang.management.ManagementFactory;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -71,7 +71,7 @@ class CancelStormTest {
             }
         });
         storm(locks, FIRST); // what is made once stays, such as a thread for each of the first connections
-        long heap = heap();
+        long heap = ProcessUsage.usedHeap();
         int threads = threads();
 
         storm(locks, CALLS);
@@ -86,7 +86,7 @@ class CancelStormTest {
                 () -> locks.inUse().held().isEmpty() && locks.inUse().waiting().isEmpty());
         assertThat(dropped).as("dropped errors").isEmpty();
         Await.until("there are as many threads as before", () -> threads() <= threads);
-        Await.until("the heap is as before, up to 8 MB", () -> heap() < heap + (8 << 20));
+        Await.until("the heap is as before, up to 8 MB", () -> ProcessUsage.usedHeap() < heap + (8 << 20));
     }
 
     /** After each call Redis answers once more: else a busy machine would only pile up what the calls leave behind. */
@@ -107,10 +107,5 @@ class CancelStormTest {
         List<String> names = Thread.getAllStackTraces().keySet().stream().map(Thread::getName).toList();
         return names.size() - (int) names.stream()
                 .filter(name -> name.matches("lettuce-.*|redislock-[a-z]+(-expiry)?")).distinct().count();
-    }
-
-    private static long heap() {
-        System.gc();
-        return ManagementFactory.getMemoryMXBean().getHeapMemoryUsage().getUsed();
     }
 }

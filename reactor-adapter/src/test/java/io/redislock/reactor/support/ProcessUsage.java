@@ -3,10 +3,12 @@ package io.redislock.reactor.support;
 import com.sun.management.OperatingSystemMXBean;
 import com.sun.management.ThreadMXBean;
 import java.lang.management.ManagementFactory;
+import java.lang.management.MemoryType;
 import java.lang.management.ThreadInfo;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.stream.LongStream;
 
 /**
  * What this process has used so far. Compilation and the collection of garbage are in the CPU time of the process, but
@@ -17,7 +19,7 @@ public record ProcessUsage(long wallNanos, long cpuNanos, Map<Long, Long> cpuNan
     private static final OperatingSystemMXBean SYSTEM =
             (OperatingSystemMXBean) ManagementFactory.getOperatingSystemMXBean();
     private static final ThreadMXBean THREADS = (ThreadMXBean) ManagementFactory.getThreadMXBean();
-    private static final int COLLECTIONS = 3;
+    private static final int COLLECTIONS = 4;
 
     public static ProcessUsage now() {
         long[] threads = THREADS.getAllThreadIds();
@@ -30,14 +32,16 @@ public record ProcessUsage(long wallNanos, long cpuNanos, Map<Long, Long> cpuNan
         return new ProcessUsage(System.nanoTime(), SYSTEM.getProcessCpuTime(), cpuNanos, allocatedBytes);
     }
 
-    /** The bytes of the heap that are still in use after a collection. */
+    /**
+     * What a collection has left, without the buffers that other threads have taken since. The Serial collector leaves
+     * some garbage in place in three of four full collections.
+     */
     public static long usedHeap() {
-        long least = Long.MAX_VALUE;
-        for (int i = 0; i < COLLECTIONS; i++) {
+        return LongStream.range(0, COLLECTIONS).map(collection -> {
             System.gc();
-            least = Math.min(least, ManagementFactory.getMemoryMXBean().getHeapMemoryUsage().getUsed());
-        }
-        return least;
+            return ManagementFactory.getMemoryPoolMXBeans().stream().filter(pool -> pool.getType() == MemoryType.HEAP)
+                    .mapToLong(pool -> pool.getCollectionUsage().getUsed()).sum();
+        }).min().orElseThrow();
     }
 
     public Duration wallSince(ProcessUsage earlier) {

@@ -4,14 +4,12 @@ import io.lettuce.core.ClientOptions;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.support.LocksFixture;
+import io.redislock.reactor.support.ProcessUsage;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
-import java.lang.management.ManagementFactory;
-import java.lang.management.MemoryType;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiFunction;
-import java.util.stream.LongStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -52,28 +50,16 @@ class PendingHeapTest {
             locks.query("connected").block(Await.PATIENCE);
             AtomicInteger ended = new AtomicInteger();
             redis.pause();
-            long before = liveHeap();
+            long before = ProcessUsage.usedHeap();
 
             for (int call = 0; call < CALLS; call++) {
                 calls.apply(locks, call).subscribe(null, failure -> ended.incrementAndGet(), ended::incrementAndGet);
             }
-            long perCall = (liveHeap() - before) / CALLS;
+            long perCall = (ProcessUsage.usedHeap() - before) / CALLS;
 
             assertThat(ended).hasValue(0);
             locks.close().block(Await.PATIENCE);
             return perCall;
         }
-    }
-
-    /**
-     * What a collection has left, without the buffers that other threads have taken since. The Serial collector leaves
-     * some garbage in place in three of four full collections.
-     */
-    private static long liveHeap() {
-        return LongStream.range(0, 4).map(collection -> {
-            System.gc();
-            return ManagementFactory.getMemoryPoolMXBeans().stream().filter(pool -> pool.getType() == MemoryType.HEAP)
-                    .mapToLong(pool -> pool.getCollectionUsage().getUsed()).sum();
-        }).min().orElseThrow();
     }
 }
