@@ -157,7 +157,7 @@ final class RecentReleases {
     /**
      * An unfinished replay can have releases that this list has dropped since. They are bounded, or a connection that
      * keeps breaking would pile them up. A fast replay checks them within seconds, so it gets room of its own. A slow
-     * one needs over a minute for a full list before it reaches them, so it gets only the room that the list leaves.
+     * one has most likely nothing to find, and can take minutes, so it gets only the room that the list leaves.
      */
     private void carryOverDropped(Replay earlier, Replay next) {
         Set<Entry> listed = new HashSet<>(entries);
