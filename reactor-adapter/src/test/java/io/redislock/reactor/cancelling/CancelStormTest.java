@@ -86,7 +86,13 @@ class CancelStormTest {
                 () -> locks.inUse().held().isEmpty() && locks.inUse().waiting().isEmpty());
         assertThat(dropped).as("dropped errors").isEmpty();
         Await.until("there are as many threads as before", () -> threads() <= threads);
-        Await.until("the heap is as before, up to 8 MB", () -> ProcessUsage.usedHeap() < heap + (8 << 20));
+        Await.until("the heap is as before, up to 8 MB", () -> heapInASecond() < heap + (8 << 20));
+    }
+
+    /** Measuring stops all threads. Without a break in between, the background work that holds memory could not end. */
+    private static long heapInASecond() {
+        Mono.delay(Duration.ofSeconds(1)).block();
+        return ProcessUsage.usedHeap();
     }
 
     /** After each call Redis answers once more: else a busy machine would only pile up what the calls leave behind. */
