@@ -107,6 +107,15 @@ class CrowdedHeapTest {
                 .containsEntry("served", "20000");
     }
 
+    @Tag("thorough")
+    @Test
+    void runtimeWithoutTheDetailsOfCyclesServesCalls() throws Exception {
+        String modules = "java.base,java.logging,java.management,java.naming,jdk.net,jdk.unsupported";
+
+        assertThat(run("-XX:+UseZGC --limit-modules=" + modules, new Load(0, 0, 1, 30_000, 16_384, 0)))
+                .containsEntry("served", "30000");
+    }
+
     private static Map<String, String> run(String options, int keptMegabytes, int deadMegabytes, int calls)
             throws IOException, InterruptedException {
         return run(options, new Load(keptMegabytes, deadMegabytes, 1, calls, 0, 0));

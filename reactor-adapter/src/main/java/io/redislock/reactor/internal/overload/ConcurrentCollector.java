@@ -11,8 +11,8 @@ import org.jspecify.annotations.Nullable;
  * Judges the heap under ZGC and Shenandoah, which collect while the application runs. What one of their cycles leaves
  * includes all that was allocated during it, and that can be half the heap.
  *
- * <p>With one generation, {@link Survivors} subtracts it. With two, it is all in the young one, so only the old one
- * counts. That can grow to the whole heap, and live data soon moves there when room is short.
+ * <p>With one generation, {@link SingleGeneration} estimates how much of that is live. With two, it is all in the young
+ * one, so only the old one counts. That can grow to the whole heap, and live data soon moves there when room is short.
  */
 final class ConcurrentCollector {
 
@@ -43,17 +43,15 @@ final class ConcurrentCollector {
     /** A judge for a backlog that begins now, which takes its present size in bytes. Earlier cycles do not count. */
     LongPredicate nearlyFull() {
         long heap = Runtime.getRuntime().maxMemory();
-        long earlier = cycles.getCollectionCount();
         if (generational) {
+            long earlier = cycles.getCollectionCount();
             // Shenandoah counts young cycles too, and they repeat the old generation's figure even if its data is dead.
             long stale = left();
             return backlog ->
                     cycles.getCollectionCount() > earlier && left() != stale && left() > FULL_OLD_GENERATION * heap;
         }
-        Survivors survivors = new Survivors(earlier, left());
-        return backlog ->
-                survivors.estimate(cycles.getCollectionCount(), left(), pool.getUsage().getUsed(), backlog)
-                        > FULL_HEAP * heap;
+        SingleGeneration generation = new SingleGeneration(cycles, pool);
+        return backlog -> generation.liveData(backlog) > FULL_HEAP * heap;
     }
 
     private long left() {
