@@ -11,13 +11,16 @@ package io.redislock.reactor.internal.overload;
  * a half.
  *
  * <p>The forecast may exceed what the last cycle left, because ZGC can run out of memory in the very next one. It does
- * so only if that cycle found the live data growing, and only as far as the backlog has grown since. So a steady heap
- * that cycles leave below the limit never reaches it.
+ * so only while the heap is almost exhausted, and only as far as the growth that the cycle found has continued with the
+ * backlog. So a steady heap that cycles leave below the limit never reaches it.
  */
 final class Forecast {
 
-    /** The previous rate counts like a sample of this many bytes. */
-    private final double previousSample;
+    private static final double ALMOST_EXHAUSTED = 0.9;
+    /** The previous rate counts like a sample of this share of the heap. */
+    private static final double PREVIOUS_SAMPLE = 0.125;
+
+    private final long heap;
     private long survived;
     private double survivalRate = 0.5;
     private long growth;
@@ -26,7 +29,7 @@ final class Forecast {
 
     /** Takes the maximum heap, and what the last cycle left. */
     Forecast(long heap, long left) {
-        this.previousSample = heap / 8.0;
+        this.heap = heap;
         this.survived = left;
     }
 
@@ -35,6 +38,7 @@ final class Forecast {
         long survivedNow = Math.min(left, found - freed);
         growth = Math.max(0, survivedNow - survived);
         long died = found - survivedNow;
+        double previousSample = PREVIOUS_SAMPLE * heap;
         survivalRate = (growth + survivalRate * previousSample) / (growth + died + previousSample);
         leftByLastCycle = left;
         backlogAtLastCycle = backlog;
@@ -44,14 +48,17 @@ final class Forecast {
     /** Zero until {@link #cycleEnded} has been called. */
     long estimate(long used, long backlog) {
         double live = Math.min(used, survived + survivalRate * (used - survived));
-        return (long) Math.min(live, ceiling(backlog));
+        return (long) Math.min(live, ceiling(used, backlog));
     }
 
-    private double ceiling(long backlog) {
+    private double ceiling(long used, long backlog) {
         if (backlogAtLastCycle == 0) {
             return 0;
         }
         double factor = (double) backlog / backlogAtLastCycle;
-        return factor < 1 ? leftByLastCycle * factor : leftByLastCycle + growth * (factor - 1);
+        if (factor < 1) {
+            return leftByLastCycle * factor;
+        }
+        return used > ALMOST_EXHAUSTED * heap ? leftByLastCycle + growth * (factor - 1) : leftByLastCycle;
     }
 }

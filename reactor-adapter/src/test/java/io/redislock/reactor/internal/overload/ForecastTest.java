@@ -33,13 +33,14 @@ class ForecastTest {
     }
 
     @Test
-    void forecastExceedsWhatTheCycleLeftOnlyAsTheBacklogGrows() {
+    void forecastExceedsWhatTheCycleLeftOnlyAsTheBacklogExhaustsTheHeap() {
         Forecast forecast = new Forecast(HEAP, 84);
         forecast.cycleEnded(256, 76, 186, 16);
 
-        assertThat(forecast.estimate(230, 24)).isGreaterThan(NEARLY_FULL);
-        assertThat(forecast.estimate(230, 16)).isEqualTo(186);
-        assertThat(forecast.estimate(230, 8)).isEqualTo(93);
+        assertThat(forecast.estimate(236, 24)).isGreaterThan(NEARLY_FULL);
+        assertThat(forecast.estimate(220, 24)).isEqualTo(186);
+        assertThat(forecast.estimate(236, 16)).isEqualTo(186);
+        assertThat(forecast.estimate(236, 8)).isEqualTo(93);
     }
 
     @Test
