@@ -63,7 +63,7 @@ class JavaShapesTest extends ShapesContract {
         }
     }
 
-    @Refused("private, static or final method")
+    @Refused
     public static class FinalMethod implements Job {
 
         @Override
@@ -303,7 +303,7 @@ class JavaShapesTest extends ShapesContract {
         }
     }
 
-    @Refused("Two lock annotations on one method")
+    @Refused
     public static class FirstOfTwoComposed implements Job {
 
         @Override
@@ -313,7 +313,7 @@ class JavaShapesTest extends ShapesContract {
         }
     }
 
-    @Refused("Two lock annotations on one method")
+    @Refused
     public static class SecondOfTwoComposed implements Job {
 
         @Override
@@ -323,7 +323,7 @@ class JavaShapesTest extends ShapesContract {
         }
     }
 
-    @Refused("Two lock annotations on one method")
+    @Refused
     public static class ComposedBesideDirect implements Job {
 
         @Override
@@ -352,7 +352,7 @@ class JavaShapesTest extends ShapesContract {
         }
     }
 
-    @Refused("A composed lock annotation on a class")
+    @Refused
     @OrderLock
     public static class ComposedOnTheClass implements Job {
 

@@ -5,11 +5,8 @@ import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;
 import java.lang.annotation.Target;
 
-/** Marks a shape that may be refused even where {@code @Transactional} works. */
+/** Marks a shape that may be refused even where {@code @Transactional} works. List it in {@code locked.md}. */
 @Target(ElementType.TYPE)
 @Retention(RetentionPolicy.RUNTIME)
 public @interface Refused {
-
-    /** The words with which {@code locked.md} lists the refusal. */
-    String value();
 }

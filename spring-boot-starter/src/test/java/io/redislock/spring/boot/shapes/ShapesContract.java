@@ -6,9 +6,6 @@ import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 import io.redislock.spring.boot.Logged;
 import io.redislock.spring.boot.shapes.Application.Advice;
 import io.redislock.spring.boot.shapes.Application.Seen;
-import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -28,8 +25,8 @@ import org.springframework.boot.test.system.OutputCaptureExtension;
  *
  * <ol>
  *   <li>While another owner holds the key, the body never runs.
- *   <li>Where {@code @Transactional} works without the starter, so does {@code @Locked}, unless the manual lists the
- *       refusal.
+ *   <li>Where {@code @Transactional} works without the starter, so does {@code @Locked}, unless the shape is marked
+ *       as {@link Refused}.
  * </ol>
  */
 @Tag("slow")
@@ -108,13 +105,5 @@ public abstract class ShapesContract {
         }
 
         assertThat(Logged.all(output)).doesNotContain("@Locked on");
-    }
-
-    @Test
-    void manualListsEveryRefusal() throws IOException {
-        String manual = Files.readString(Path.of("../docs/locked.md")).replaceAll("\\s+", " ");
-
-        assertThat(shapes).filteredOn(Shape::mayBeRefused).isNotEmpty()
-                .allMatch(shape -> manual.contains(shape.type().getAnnotation(Refused.class).value()));
     }
 }

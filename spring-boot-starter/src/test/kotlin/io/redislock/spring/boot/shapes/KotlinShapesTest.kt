@@ -36,7 +36,7 @@ class KotlinShapesTest : ShapesContract() {
         open fun run(id: Long, body: Body, note: String = ""): Mono<String> = body.run()
     }
 
-    @Refused("private, static or final method")
+    @Refused
     open class FinalFunction : Job {
         @Locked(Body.KEY)
         @Transactional
