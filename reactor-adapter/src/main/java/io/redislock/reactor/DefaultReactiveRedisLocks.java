@@ -15,6 +15,7 @@ import io.redislock.reactor.internal.composed.Ownership;
 import io.redislock.reactor.internal.flight.Flights;
 import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.holding.Closing;
+import io.redislock.reactor.internal.holding.Evictions;
 import io.redislock.reactor.internal.holding.HolderNotes;
 import io.redislock.reactor.internal.holding.Leases;
 import io.redislock.reactor.internal.holding.Signals;
@@ -68,8 +69,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.store = store;
         this.time = Time.of(clock);
         this.closing = new Closing(time);
-        Outages outages = Outages.ofLocks(time,
-                key -> store instanceof Windowed servers ? servers.window(lockKey(key)) : store);
+        Function<LockKey, Object> serverOf = key -> store instanceof Windowed servers ? servers.window(key) : store;
+        Outages outages = Outages.ofLocks(time, serverOf.compose(this::lockKey));
         LockListener listener = new SafeListener(settings.listeners(), outages);
         Admission admission = new Admission(store, settings.maxPending(), listener, time);
         this.signals = new Signals(time, signalOn, listener, outages, closing, admission);
@@ -81,7 +82,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.keyPrefix = settings.keyPrefix();
         this.defaults = settings.defaults();
         requireSupported(defaults);
-        this.lowLevel = new LowLevelOperations(store, time, closing, signals, leases, table, defaults);
+        this.lowLevel = new LowLevelOperations(store, time, closing, signals, leases, table,
+                new Evictions(store, serverOf, outages, table), defaults);
         Disposable threads = time.threads().retain();
         this.closed = closing.close(settings.drainTimeout(), settings.closeTimeout(), table::dismiss)
                 .doOnTerminate(outages::close)

@@ -8,6 +8,7 @@ import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.TakeReply;
 import io.redislock.reactor.internal.composed.Ownership;
 import io.redislock.reactor.internal.holding.Closing;
+import io.redislock.reactor.internal.holding.Evictions;
 import io.redislock.reactor.internal.holding.Leases;
 import io.redislock.reactor.internal.holding.OwnedKey;
 import io.redislock.reactor.internal.holding.ReplicaWait;
@@ -24,6 +25,7 @@ import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Time;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.Evictable;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.Collections;
@@ -36,7 +38,7 @@ import reactor.util.context.ContextView;
 
 /** The operations with an owner value that the caller chooses. */
 record LowLevelOperations(LockStore store, Time clock, Closing closing, Signals signals, Leases leases, LockTable table,
-        LockOptions defaults) {
+        Evictions evictions, LockOptions defaults) {
 
     Mono<Boolean> take(LockKey key, String value, Duration expiry) {
         return signals.detached(key, () -> new Taking(key, value, expiry));
@@ -136,6 +138,9 @@ record LowLevelOperations(LockStore store, Time clock, Closing closing, Signals 
 
     /** A cancel does not stop the release. */
     Mono<Boolean> release(LockKey key, String value) {
+        if (Evictable.isAnyOwner(value)) {
+            return Mono.fromSupplier(() -> !closing.isClosed() && evictions.add(key));
+        }
         return signals.detached(key, () -> new PlainSource<>(releasing(key, value), () -> { }));
     }
 

@@ -134,6 +134,11 @@ final class SimulatedStore implements LockStore, Windowed, QueueStore, BatchStor
     }
 
     @Override
+    public Mono<Answer<OwnedReply>> evict(LockKey key, Duration timeout) {
+        return send("evict", key, "", timeout, redis -> published(key, redis.evict(key)));
+    }
+
+    @Override
     public Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout) {
         return send("extend", key, value, timeout, redis -> published(key, redis.extend(key, value, expiry)))
                 .doOnNext(answer -> released(key, value, expiry, answer.reply()));

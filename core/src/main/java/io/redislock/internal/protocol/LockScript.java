@@ -18,6 +18,8 @@ public enum LockScript {
     TAKE,
     /** {@code KEYS[1]}, value: deletes the key if it holds this value. */
     RELEASE,
+    /** {@code KEYS[1]}: deletes the key if it expires and holds any {@link OwnerToken}. Not idempotent. */
+    EVICT,
     /** {@code KEYS[1]}, value, expiry in ms: sets the expiry if the key holds this value. */
     EXTEND,
     /** {@code KEYS[1]}, value, expiry in ms: as {@link #EXTEND}, but never shortens. */

@@ -19,38 +19,41 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
+import static java.util.Map.entry;
 import static org.assertj.core.api.Assertions.assertThat;
 
 class LockScriptTest {
 
     /** What each script may send, in the order of its text. */
-    private static final Map<LockScript, List<String>> COMMANDS = Map.of(
-            LockScript.ACQUIRE, List.of("GET", "PTTL", "SET", "PTTL", "PTTL", "PEXPIRE", "PTTL"),
-            LockScript.TAKE, List.of("SET", "GET"),
-            LockScript.RELEASE, List.of("GET", "DEL"),
-            LockScript.EXTEND, List.of("GET", "PEXPIRE", "PTTL"),
-            LockScript.PROLONG, List.of("GET", "PTTL", "PEXPIRE", "PTTL"),
-            LockScript.ACQUIRE_FENCED, List.of("GET", "PTTL", "PTTL", "GET", "TIME", "PTTL", "SET", "SET", "PTTL",
-                    "PEXPIRE", "PTTL", "PEXPIRE"),
-            LockScript.PROLONG_FENCED, List.of("GET", "PTTL", "PEXPIRE", "PTTL", "GET", "SET", "PTTL",
-                    "PEXPIRE"),
-            LockScript.SET_FENCED, List.of("EXISTS", "GET", "SET", "SET"),
-            LockScript.DELETE_FENCED, List.of("EXISTS", "GET", "SET", "DEL"),
-            LockScript.SHARED, List.of("GET", "PTTL", "DEL", "SET", "PEXPIRE", "SET", "PTTL", "GET", "TIME", "PTTL",
-                    "SET"));
+    private static final Map<LockScript, List<String>> COMMANDS = Map.ofEntries(
+            entry(LockScript.ACQUIRE, List.of("GET", "PTTL", "SET", "PTTL", "PTTL", "PEXPIRE", "PTTL")),
+            entry(LockScript.TAKE, List.of("SET", "GET")),
+            entry(LockScript.RELEASE, List.of("GET", "DEL")),
+            entry(LockScript.EVICT, List.of("SET", "DEL", "GET", "PTTL", "DEL")),
+            entry(LockScript.EXTEND, List.of("GET", "PEXPIRE", "PTTL")),
+            entry(LockScript.PROLONG, List.of("GET", "PTTL", "PEXPIRE", "PTTL")),
+            entry(LockScript.ACQUIRE_FENCED, List.of("GET", "PTTL", "PTTL", "GET", "TIME", "PTTL", "SET", "SET", "PTTL",
+                    "PEXPIRE", "PTTL", "PEXPIRE")),
+            entry(LockScript.PROLONG_FENCED, List.of("GET", "PTTL", "PEXPIRE", "PTTL", "GET", "SET", "PTTL",
+                    "PEXPIRE")),
+            entry(LockScript.SET_FENCED, List.of("EXISTS", "GET", "SET", "SET")),
+            entry(LockScript.DELETE_FENCED, List.of("EXISTS", "GET", "SET", "DEL")),
+            entry(LockScript.SHARED, List.of("GET", "PTTL", "DEL", "SET", "PEXPIRE", "SET", "PTTL", "GET", "TIME",
+                    "PTTL", "SET")));
 
     /** How many arguments beside the keys. */
-    private static final Map<LockScript, Integer> ARGUMENTS = Map.of(
-            LockScript.ACQUIRE, 2,
-            LockScript.TAKE, 2,
-            LockScript.RELEASE, 1,
-            LockScript.EXTEND, 2,
-            LockScript.PROLONG, 2,
-            LockScript.ACQUIRE_FENCED, 3,
-            LockScript.PROLONG_FENCED, 4,
-            LockScript.SET_FENCED, 2,
-            LockScript.DELETE_FENCED, 1,
-            LockScript.SHARED, 6);
+    private static final Map<LockScript, Integer> ARGUMENTS = Map.ofEntries(
+            entry(LockScript.ACQUIRE, 2),
+            entry(LockScript.TAKE, 2),
+            entry(LockScript.RELEASE, 1),
+            entry(LockScript.EVICT, 0),
+            entry(LockScript.EXTEND, 2),
+            entry(LockScript.PROLONG, 2),
+            entry(LockScript.ACQUIRE_FENCED, 3),
+            entry(LockScript.PROLONG_FENCED, 4),
+            entry(LockScript.SET_FENCED, 2),
+            entry(LockScript.DELETE_FENCED, 1),
+            entry(LockScript.SHARED, 6));
 
     /** How many keys, where it is not one. */
     private static final Map<LockScript, Integer> KEYS = Map.of(

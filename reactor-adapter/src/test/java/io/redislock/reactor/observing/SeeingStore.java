@@ -45,6 +45,11 @@ record SeeingStore(LockStore store, SeenTrace seen) implements LockStore {
     }
 
     @Override
+    public Mono<Answer<OwnedReply>> evict(LockKey key, Duration timeout) {
+        return seen.at("evict").then(store.evict(key, timeout));
+    }
+
+    @Override
     public Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout) {
         return seen.at("extend").then(store.extend(key, value, expiry, timeout));
     }

@@ -120,6 +120,7 @@ class ScriptsTest {
     void tableOfTheseTestsNamesEveryScriptInEveryState() {
         assertThat(everyScriptInEveryState().map(arguments -> Arrays.asList(arguments.get()).subList(0, 2)))
                 .containsExactlyInAnyOrderElementsOf(Arrays.stream(LockScript.values())
+                        .filter(script -> script != LockScript.EVICT) // which is never sent by its hash
                         .flatMap(script -> Arrays.stream(Key.values()).map(state -> List.<Object>of(script, state)))
                         .toList());
     }
@@ -144,8 +145,22 @@ class ScriptsTest {
         assertThat(FIXTURE.calls("evalsha")).isEqualTo(1);
     }
 
+    @Test
+    void evictionBringsItsSourceAndLeavesOtherTypesAndLastingKeysAlone() {
+        redis.scriptFlush();
+        FIXTURE.resetStats();
+
+        redis.rpush(key.onTheWire(), "a list");
+        assertThat(run(LockScript.EVICT)).isEqualTo(OwnedReply.OTHER);
+        redis.set(key.onTheWire(), token.value());
+        assertThat(run(LockScript.EVICT)).isEqualTo(OwnedReply.OTHER);
+
+        assertThat(redis.get(key.onTheWire())).isEqualTo(token.value());
+        assertThat(FIXTURE.calls("evalsha")).isZero();
+    }
+
     @ParameterizedTest
-    @EnumSource
+    @EnumSource(mode = EnumSource.Mode.EXCLUDE, names = "EVICT")
     void flushedScriptStillTellsTheErrorOfTheCommandInside(LockScript script) {
         redis.rpush(key.onTheWire(), "a list");
         redis.rpush(destination.companion(), "a list");
@@ -228,6 +243,7 @@ class ScriptsTest {
             case SHARED -> store.acquire(key.with(Sharing.READERS), token, LIFE, null, TIMEOUT);
             case TAKE -> store.take(key, token.value(), LIFE, TIMEOUT);
             case RELEASE -> store.release(key, token.value(), TIMEOUT);
+            case EVICT -> store.evict(key, TIMEOUT);
             case EXTEND -> store.extend(key, token.value(), LIFE, TIMEOUT);
             case PROLONG -> store.prolong(key, token.value(), LIFE, null, TIMEOUT);
             case ACQUIRE_FENCED -> store.acquire(key, token, LIFE, minting(LIFE), TIMEOUT);

@@ -30,7 +30,7 @@ import reactor.core.publisher.Mono;
  */
 public class InMemoryLockStore implements LockStore {
 
-    protected enum Command { ACQUIRE, TAKE, RELEASE, EXTEND, PROLONG, QUERY }
+    protected enum Command { ACQUIRE, TAKE, RELEASE, EVICT, EXTEND, PROLONG, QUERY }
 
     protected final ModelSession session;
     private final Map<String, ModelSession.Entry> entries = new HashMap<>();
@@ -141,6 +141,11 @@ public class InMemoryLockStore implements LockStore {
     @Override
     public Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout) {
         return answer(Command.RELEASE, timeout, () -> session.release(key, value));
+    }
+
+    @Override
+    public Mono<Answer<OwnedReply>> evict(LockKey key, Duration timeout) {
+        return answer(Command.EVICT, timeout, () -> session.evict(key));
     }
 
     @Override

@@ -78,6 +78,15 @@ public class ModelSession {
         return ifOwned(key, value, Duration.ZERO, false);
     }
 
+    public OwnedReply evict(LockKey key) {
+        Entry held = live(key.onTheWire());
+        if (held == null) {
+            return OwnedReply.ABSENT;
+        }
+        boolean generated = held.expiresAtNanos() != NEVER && held.value().matches("[0-9a-f]{32}");
+        return generated ? release(key, held.value()) : OwnedReply.OTHER;
+    }
+
     public OwnedReply extend(LockKey key, String value, Duration expiry) {
         return ifOwned(key, value, expiry, false);
     }

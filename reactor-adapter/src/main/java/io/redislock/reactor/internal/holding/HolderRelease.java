@@ -6,6 +6,7 @@ import io.redislock.internal.lease.Lease;
 import io.redislock.reactor.internal.holding.Releases.Outcome;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.time.Deadline;
+import io.redislock.reactor.internal.work.Evictable;
 import io.redislock.reactor.internal.work.WorkEnd;
 import java.time.Duration;
 import java.util.Objects;
@@ -123,7 +124,8 @@ public final class HolderRelease {
                 && next.commandTimeout().equals(owned.options().commandTimeout())
                 && shared.mayBeHandedOn(lease.validity().remaining(leases.clock))
                 && lease.loss().isEmpty() && lease.isBeforeDeadline() && held.time().leaveFor().toMillis() <= 0;
-        if (!alike || held.isWithheld() || held.isRevoked() || !held.detachFromKey()) {
+        boolean evictable = Evictable.isMarked(held.context()); // its eviction would hit the next holder
+        if (!alike || evictable || held.isWithheld() || held.isRevoked() || !held.detachFromKey()) {
             return null;
         }
         return new HeldLease(leases, new OwnedKey(owned.key(), owned.value(), next, false), lease.validity(),

@@ -7,6 +7,7 @@ import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.TakeReply;
+import io.redislock.reactor.internal.lettuce.command.ReplyType;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand.Purpose;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
@@ -144,6 +145,18 @@ public final class LettuceLockStore implements LockStore, Windowed {
         Mono<Answer<OwnedReply>> release = server.session().release(connections, key.onTheWire(), value, timeout);
         return server.isWatched() ? release : notifications.change(LockScript.RELEASE.source(), key.onTheWire(),
                 new String[] {value}, timeout, release);
+    }
+
+    /**
+     * Sends the source each time. After a NOSCRIPT, the script would run behind the commands that were sent since, and
+     * delete a lock that they had acquired. If that reply came late, it would not run at all.
+     */
+    @Override
+    public Mono<Answer<OwnedReply>> evict(LockKey key, Duration timeout) {
+        Function<StoreRequest<Long>, Mono<Answer<OwnedReply>>> call =
+                request -> new StoreCall<>(connections, request.withSource(), OwnedReply::parse, timeout);
+        return notifications.change(LockScript.EVICT.source(), key.onTheWire(), new String[0], ReplyType.INTEGER, call,
+                call.apply(StoreRequest.script(LockScript.EVICT, key.onTheWire())));
     }
 
     @Override

@@ -113,6 +113,12 @@ public interface LockStore {
     /** Deletes the key if it holds the value. */
     Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout);
 
+    /**
+     * Deletes the key if it is an exclusive lock with a generated owner value, whichever process holds it. Does not
+     * watch a free key. Unlike the other commands it is not idempotent, since a late copy deletes the next lock.
+     */
+    Mono<Answer<OwnedReply>> evict(LockKey key, Duration timeout);
+
     /** Sets the expiry if the key holds the value. */
     Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout);
 

@@ -12,7 +12,18 @@ import reactor.util.context.ContextView;
  */
 public final class Evictable {
 
+    /**
+     * Turns {@code release(key, value)} into an eviction, which deletes the lock in the background whichever process
+     * holds it. That call passes through decorators that rewrite keys. Only this very object counts, so an equal value
+     * of the application's is an ordinary one.
+     */
+    public static final String ANY_OWNER = new String("redislock:any-owner");
+
     private Evictable() {
+    }
+
+    public static boolean isAnyOwner(String value) {
+        return value == ANY_OWNER;
     }
 
     public static Context mark(Context acquisition) {

@@ -119,6 +119,19 @@ public abstract class LockStoreContract {
     }
 
     @Test
+    void evictionDeletesOnlyAGeneratedOwnerValue() {
+        assertThat(evict()).isEqualTo(OwnedReply.ABSENT);
+        for (String chosen : List.of("host-1", "F".repeat(32), "f".repeat(31), "f".repeat(33))) {
+            assertThat(take(chosen)).isEqualTo(TakeReply.TAKEN);
+            assertThat(evict()).isEqualTo(OwnedReply.OTHER);
+            assertThat(release(chosen)).isEqualTo(OwnedReply.DONE);
+        }
+        acquire(tokens.next());
+        assertThat(evict()).isEqualTo(OwnedReply.DONE);
+        assertThat(value()).isNull();
+    }
+
+    @Test
     void onlyTheOwnerExtends() {
         assertThat(extend("host-1", LONG)).isEqualTo(OwnedReply.ABSENT);
         take("host-1");
@@ -279,6 +292,10 @@ public abstract class LockStoreContract {
 
     private OwnedReply release(String value) {
         return block(store().release(key, value, TIMEOUT)).reply();
+    }
+
+    private OwnedReply evict() {
+        return block(store().evict(key, TIMEOUT)).reply();
     }
 
     private OwnedReply extend(String value, Duration expiry) {

@@ -85,6 +85,11 @@ public abstract class StoreRequest<R> {
         return new Plain<>(CommandType.PING, NO_KEY, ReplyType.STATUS, RespArguments.of());
     }
 
+    /** Makes a script use EVAL from the start. To be called before the first command is made. */
+    public StoreRequest<R> withSource() {
+        return this;
+    }
+
     /** A plain command, or EVALSHA. */
     public abstract StoreCommand<R> command(StoreCommand.Listener<R> listener);
 
@@ -120,6 +125,7 @@ public abstract class StoreRequest<R> {
         private final List<String> companions;
         private final String[] values;
         private final ReplyType<R> output;
+        private boolean withSource;
 
         Script(String source, String sha1, String key, List<String> companions, String[] values,
                 ReplyType<R> output) {
@@ -136,8 +142,15 @@ public abstract class StoreRequest<R> {
         }
 
         @Override
+        public StoreRequest<R> withSource() {
+            withSource = true;
+            return this;
+        }
+
+        @Override
         public StoreCommand<R> command(StoreCommand.Listener<R> listener) {
-            return command(CommandType.EVALSHA, sha1, listener);
+            return withSource ? command(CommandType.EVAL, source, listener)
+                    : command(CommandType.EVALSHA, sha1, listener);
         }
 
         @Override

@@ -265,6 +265,15 @@ public final class QuorumLockStore implements LockStore, Windowed {
                                 reply.subscribe(done -> { }, failure -> member.releaseLater(key, value, timeout)))));
     }
 
+    /** A holder has lost its lock once any majority has answered, so a server that fails is not asked again. */
+    @Override
+    public Mono<Answer<OwnedReply>> evict(LockKey key, Duration timeout) {
+        return Votes.<OwnedReply>of(time, members, member -> member.ask(key, timeout,
+                        store -> store.evict(key, timeout)), votes -> Duration.ZERO)
+                .flatMap(votes -> votes.answer(votes.count(OwnedReply.DONE::equals) > 0 ? OwnedReply.DONE
+                        : votes.count(OwnedReply.OTHER::equals) > 0 ? OwnedReply.OTHER : OwnedReply.ABSENT));
+    }
+
     @Override
     public Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout) {
         return Votes.<OwnedReply>of(time, members, member -> member.ask(key, timeout,

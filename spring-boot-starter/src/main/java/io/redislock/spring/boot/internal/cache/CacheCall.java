@@ -91,7 +91,6 @@ final class CacheCall<T> {
         if (load.hasBegun()) {
             return Mono.empty(); // the flight has outlasted this caller's wait, and no lock has vouched for its load
         }
-        lock.value(); // rules out a handoff, after which an eviction of this load would delete the next one's lock
         Mono<Outcome<T>> loaded = load.resultUnder(lock, options.expiry()).materialize()
                 .filter(signal -> !load.isOutdated())
                 .map(signal -> new Outcome<>(this, signal));

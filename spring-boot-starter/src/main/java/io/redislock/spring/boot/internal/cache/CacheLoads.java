@@ -2,13 +2,12 @@ package io.redislock.spring.boot.internal.cache;
 
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
-import java.time.Duration;
+import io.redislock.reactor.internal.work.Evictable;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
-import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.ObjectProvider;
 import reactor.core.publisher.Mono;
@@ -30,11 +29,6 @@ import reactor.core.publisher.Mono;
  * others are loading.
  */
 public final class CacheLoads {
-
-    /** A key of that name may also hold the application's data, which an eviction must leave alone. */
-    private static final Predicate<String> OWNER_VALUE = Pattern.compile("[0-9a-f]{32}").asMatchPredicate();
-    private static final String PLACEHOLDER = "evicted";
-    private static final Duration PLACEHOLDER_EXPIRY = Duration.ofMillis(250);
 
     private final ObjectProvider<ReactiveRedisLocks> locks;
     private final Supplier<LockOptions> options;
@@ -63,12 +57,9 @@ public final class CacheLoads {
     void changed(String entryName) {
         String lockKey = CacheEntry.lockKey(entryName);
         CacheCall<?> builder = builders.get(lockKey);
-        // The query goes first, or it could find the lock of the flight that replaces the local one.
-        Mono.fromSupplier(this::locking).map(Locking::locks)
-                .flatMap(present -> present.query(lockKey)
-                        .switchIfEmpty(Mono.defer(() -> untrack(present, lockKey)))
-                        .filter(OWNER_VALUE)
-                        .flatMap(owner -> present.release(lockKey, owner)))
+        // The deletion goes first, or it could hit the lock of the flight that replaces the local one.
+        Mono.fromSupplier(this::locking)
+                .flatMap(present -> present.locks.release(lockKey, Evictable.ANY_OWNER))
                 .onErrorComplete() // the locks log their own outages
                 .subscribe();
         if (builder != null) {
@@ -81,15 +72,6 @@ public final class CacheLoads {
         // Listed first, so that the builders that replace these are spared.
         builders.values().stream().filter(builder -> names.test(builder.cacheName())).toList()
                 .forEach(CacheCall::evict);
-    }
-
-    /**
-     * Client tracking remembers a key that was read until it changes, so every entry that was ever put or evicted would
-     * stay in the server's table. The two commands share a round trip.
-     */
-    private static <T> Mono<T> untrack(ReactiveRedisLocks locks, String absentKey) {
-        return Mono.whenDelayError(locks.take(absentKey, PLACEHOLDER, PLACEHOLDER_EXPIRY),
-                locks.release(absentKey, PLACEHOLDER)).then(Mono.empty());
     }
 
     private @Nullable Locking locking() {

@@ -1,0 +1,134 @@
+package io.redislock.reactor.internal.holding;
+
+import io.redislock.internal.protocol.LockKey;
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.Outages;
+import io.redislock.reactor.internal.time.Log;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Iterator;
+import java.util.LinkedHashSet;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+
+/**
+ * Deletes the locks of evicted cache entries in the background, whichever process holds them.
+ *
+ * <p>An application can evict faster than Redis answers, and nothing slows it down, because it does not wait for these
+ * deletions. On the connection, they would stand in front of the renewals of other locks. So only a few are in flight
+ * to each server, and the other keys wait here, each once. They do not count as pending calls. A server that is
+ * unreachable holds up only its own keys.
+ *
+ * <p>A deletion names no owner, so it is not idempotent: a second copy can delete the next holder's lock, which costs
+ * one more load. It is therefore one call of the store, which is neither repeated nor replayed as {@link Releases} are.
+ */
+public final class Evictions {
+
+    private static final int MOST_IN_FLIGHT = 32;
+    /** About 15 MB, with keys of ordinary length. */
+    private static final int MOST_WAITING = 50_000;
+    /**
+     * Far beyond the command timeout, because a deletion still counts after a pause or a reconnect, for as long as the
+     * load runs. By default a load loses its lock after this time.
+     */
+    private static final Duration TIMEOUT = Duration.ofMinutes(1);
+    private static final Log LOG = Log.of("io.redislock.reactor.ReactiveRedisLocks");
+
+    private final LockStore store;
+    private final Function<LockKey, ?> serverOf;
+    private final Outages outages;
+    private final LeaseEvents events;
+    /** Of the servers that have a deletion in flight. Guarded by this object's monitor, as are the backlogs. */
+    private final Map<Object, Backlog> backlogs = new HashMap<>();
+
+    /** @param serverOf identifies the server that has a key now */
+    public Evictions(LockStore store, Function<LockKey, ?> serverOf, Outages outages, LeaseEvents events) {
+        this.store = store;
+        this.serverOf = serverOf;
+        this.outages = outages;
+        this.events = events;
+    }
+
+    /** Sends the deletion before it returns, unless it has to wait. Returns false if it is skipped. */
+    public boolean add(LockKey key) {
+        Object server = serverOf.apply(key);
+        synchronized (this) {
+            Backlog backlog = backlogs.computeIfAbsent(server, idle -> new Backlog());
+            if (backlog.inFlight == MOST_IN_FLIGHT) {
+                return backlog.offer(key);
+            }
+            backlog.inFlight++;
+        }
+        waitingFor(server).startWith(key).concatMap(this::delete, 0).subscribe();
+        return true;
+    }
+
+    private Flux<LockKey> waitingFor(Object server) {
+        return Flux.generate(keys -> {
+            LockKey next = nextOrEnd(server);
+            if (next == null) {
+                keys.complete();
+            } else {
+                keys.next(next);
+            }
+        });
+    }
+
+    /** The key that takes the place of a deletion that has ended. If none waits, the place is given up. */
+    private synchronized @Nullable LockKey nextOrEnd(Object server) {
+        Backlog backlog = Objects.requireNonNull(backlogs.get(server), "in flight");
+        LockKey next = backlog.poll();
+        if (next == null && --backlog.inFlight == 0) {
+            backlogs.remove(server);
+        }
+        return next;
+    }
+
+    /**
+     * The server does not report what this process writes itself. Local waiters look again whatever the outcome,
+     * because an earlier copy of the command, or one whose reply is late, may have deleted the key.
+     */
+    private Mono<?> delete(LockKey key) {
+        return outages.observe(Outages.Call.UPKEEP, key.name(), Mono.defer(() -> store.evict(key, TIMEOUT)))
+                .doOnTerminate(() -> events.changed(key.onTheWire()))
+                .onErrorComplete();
+    }
+
+    /** The deletions of one server, from the first until none is left. */
+    private static final class Backlog {
+
+        private final Set<LockKey> waiting = new LinkedHashSet<>();
+        private int inFlight;
+        private boolean warned;
+
+        boolean offer(LockKey key) {
+            if (waiting.size() < MOST_WAITING || waiting.contains(key)) {
+                waiting.add(key);
+                return true;
+            }
+            if (!warned) {
+                warned = true;
+                LOG.warn("Cache entries are evicted faster than Redis deletes their locks: {} deletions are waiting. "
+                        + "Further ones are skipped until there is room, beginning with {}, so a load that is running "
+                        + "on another instance may store an old value", MOST_WAITING, WireText.shown(key.name()));
+            }
+            return false;
+        }
+
+        @Nullable LockKey poll() {
+            Iterator<LockKey> keys = waiting.iterator();
+            if (!keys.hasNext()) {
+                return null;
+            }
+            LockKey first = keys.next();
+            keys.remove();
+            return first;
+        }
+    }
+}

@@ -1,0 +1,141 @@
+package io.redislock.reactor.holding;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.redislock.LockLoss;
+import io.redislock.LockOptions;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.work.Evictable;
+import io.redislock.reactor.support.FaultyLockStore;
+import io.redislock.reactor.support.FaultyLockStore.Fault;
+import io.redislock.reactor.support.LoggedLines;
+import io.redislock.reactor.support.VirtualLocks;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+
+class EvictionsTest {
+
+    private static final int IN_FLIGHT = 32;
+    private static final int WAITING = 50_000;
+    private static final String OWNER = "0123456789abcdef".repeat(2);
+    private static final Duration SECOND = Duration.ofSeconds(1);
+    private static final Duration HOUR = Duration.ofHours(1);
+
+    private final VirtualLocks virtual = new VirtualLocks();
+    private final FaultyLockStore store = virtual.store;
+    private final ReactiveRedisLocks locks = virtual.locks;
+
+    @AfterEach
+    void realTime() {
+        virtual.close();
+    }
+
+    @Test
+    void equalValueOfTheApplicationEvictsNothing() {
+        store.put("key", OWNER, HOUR);
+
+        assertThat(locks.release("key", new String(Evictable.ANY_OWNER)).block()).isFalse();
+        assertThat(locks.release("key", Evictable.ANY_OWNER.intern()).block()).isFalse();
+
+        assertThat(store.value("key")).hasValue(OWNER);
+    }
+
+    @Test
+    void localWaiterIsWoken() {
+        store.watching(true);
+        store.put("key", OWNER, HOUR);
+        CompletableFuture<RedisLock> waiter = locks.acquire("key", LockOptions.defaults().retry(1, HOUR)).toFuture();
+        virtual.pass(SECOND);
+        store.faults(Fault.RESENT); // so the reply is "absent"
+
+        evict("key");
+
+        virtual.pass(SECOND);
+        assertThat(waiter).isCompletedWithValueMatching(RedisLock::isAcquired);
+    }
+
+    @Test
+    void localHolderIsTold() {
+        RedisLock lock = locks.acquireOrFail("key").block();
+
+        evict("key");
+
+        virtual.pass(SECOND);
+        assertThat(lock.loss()).hasValue(LockLoss.DELETED);
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"REPLY_LOST", "NO_REPLY", "REFUSED", "RESENT"})
+    void evictionIsNeitherRepeatedNorReplayed(Fault fault) {
+        store.faults(fault);
+        evict("key");
+        store.put("key", OWNER, HOUR);
+
+        store.failOver();
+        virtual.pass(Duration.ofMinutes(5));
+
+        assertThat(store.commands()).isEqualTo(1);
+        assertThat(store.value("key")).hasValue(OWNER);
+    }
+
+    @Test
+    void fewAreInFlightAndEachWaitingKeyIsSentOnce() {
+        store.latency(Duration.ofSeconds(5)); // beyond the command timeout
+        store.put("last", OWNER, HOUR);
+
+        evictMany(IN_FLIGHT);
+        evict("last");
+        evict("last");
+
+        virtual.pass(Duration.ofSeconds(4));
+        assertThat(store.commands()).isEqualTo(IN_FLIGHT);
+        virtual.pass(Duration.ofMinutes(1));
+        assertThat(store.commands()).isEqualTo(IN_FLIGHT + 1);
+        assertThat(store.value("last")).isEmpty();
+        assertThat(locks.lastOutage()).isEmpty();
+    }
+
+    @Test
+    void evictionsPastTheBoundAreSkippedWithOneWarning() {
+        store.latency(SECOND);
+        try (LoggedLines log = new LoggedLines()) {
+            evictMany(IN_FLIGHT + WAITING + 100);
+
+            assertThat(log.with("evicted faster")).singleElement().asString()
+                    .contains("\"key:" + (IN_FLIGHT + WAITING) + '"');
+        }
+        store.latency(Duration.ZERO); // replies on the sender's stack
+        virtual.pass(SECOND);
+        assertThat(store.commands()).isEqualTo(IN_FLIGHT + WAITING);
+
+        store.put("later", OWNER, HOUR);
+        evict("later");
+        assertThat(store.value("later")).isEmpty();
+    }
+
+    @Test
+    void failuresGiveUpTheirPlaces() {
+        store.quota(() -> false);
+        evictMany(10 * IN_FLIGHT);
+        store.quota(() -> true);
+        store.put("later", OWNER, HOUR);
+
+        evict("later");
+
+        assertThat(store.value("later")).isEmpty();
+    }
+
+    private void evictMany(int count) {
+        IntStream.range(0, count).forEach(number -> evict("key:" + number));
+    }
+
+    private void evict(String key) {
+        locks.release(key, Evictable.ANY_OWNER).block();
+    }
+}

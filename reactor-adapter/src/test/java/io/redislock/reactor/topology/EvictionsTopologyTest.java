@@ -1,0 +1,162 @@
+package io.redislock.reactor.topology;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.SetArgs;
+import io.redislock.LockOptions;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.work.Evictable;
+import io.redislock.reactor.support.LocksFixture;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.RedisCluster;
+import io.redislock.testsupport.ReplicatedRedis;
+import io.redislock.testsupport.Sentinels;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Supplier;
+import java.util.stream.IntStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
+
+@Tag("slow")
+class EvictionsTopologyTest {
+
+    private static final Duration HOUR = Duration.ofHours(1);
+    /** Neither an expiry nor a retry helps within a test. */
+    private static final LockOptions LASTING = LocksFixture.PATIENT.expiry(HOUR).retry(1, HOUR);
+
+    @RegisterExtension
+    final Deployment deployment = new Deployment();
+
+    @Test
+    void documentedPermissionsSufficeAndNoKeyIsLeftOrTracked() {
+        EmbeddedRedis server = deployment.own(EmbeddedRedis.start("user locks on >secret ~app:* -@all +evalsha +eval "
+                + "+get +set +pttl +pexpire +del +client|tracking +ping"));
+        Supplier<ReactiveRedisLocks> instance = () -> NotificationMode.TRACKING.await(deployment.locks(
+                ReactiveRedisLocks.builder(deployment.own(RedisClient.create(Deployment.as("locks", server.uri()))))
+                        .keyPrefix("app:")));
+        ReactiveRedisLocks locks = instance.get();
+        deployment.at(server).set("app:held", "f".repeat(32), SetArgs.Builder.px(HOUR));
+
+        Stream.of("free", "held").forEach(key -> evict(locks, key));
+
+        Await.until("no key is left", () -> deployment.at(server).dbsize() == 0);
+        assertThat(deployment.at(server).info("stats")).contains("tracking_total_keys:0");
+        assertThat(deployment.errors(server, "NOPERM")).isZero();
+        assertEvictionFreesTheLock(instance, true);
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void singleServer(NotificationMode mode) {
+        EmbeddedRedis server = deployment.own(EmbeddedRedis.start(mode.acl));
+
+        assertEvictionFreesTheLock(() -> mode.await(deployment.locks(RedisURI.create(server.uri()))),
+                mode != NotificationMode.POLLING);
+    }
+
+    @Test
+    void sentinel() {
+        Sentinels sentinels = deployment.own(Sentinels.watch(deployment.own(ReplicatedRedis.start(1))));
+
+        assertEvictionFreesTheLock(() -> deployment.locks(RedisURI.create(sentinels.uri())), true);
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"TRACKING", "PUB_SUB"})
+    void clusterEvenIfAnotherNodeIsFrozenWithABacklog(NotificationMode mode) {
+        RedisCluster cluster = deployment.own(RedisCluster.start(3, 0, mode.acl, "cluster-require-full-coverage no"));
+        assertEvictionFreesTheLock(() -> mode.await(deployment.locks(cluster)), true);
+        ReactiveRedisLocks locks = deployment.locks(cluster);
+        EmbeddedRedis frozen = cluster.masterOf("{frozen}");
+        String key = IntStream.range(0, 100).mapToObj(number -> "key:" + number)
+                .filter(candidate -> cluster.masterOf(candidate) != frozen).findFirst().orElseThrow();
+        EmbeddedRedis healthy = cluster.masterOf(key);
+        deployment.at(healthy).set(key, "f".repeat(32), SetArgs.Builder.px(HOUR));
+        frozen.pause();
+        try {
+            IntStream.range(0, 1000).forEach(number -> evict(locks, "{frozen}" + number));
+
+            evict(locks, key);
+
+            Await.until("the lock is deleted", () -> deployment.at(healthy).exists(key) == 0);
+        } finally {
+            frozen.resume();
+        }
+    }
+
+    @Test
+    void redlockWithoutOneServer() {
+        RedlockServers servers = deployment.own(new RedlockServers(3));
+        servers.all.get(2).kill();
+
+        assertEvictionFreesTheLock(() -> servers.locks(builder -> builder.defaults(LocksFixture.PATIENT)), true);
+    }
+
+    @Test
+    void fullServerStillEvicts() {
+        EmbeddedRedis server = deployment.own(EmbeddedRedis.start());
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(server.uri()));
+        deployment.at(server).set("key", "f".repeat(32), SetArgs.Builder.px(HOUR));
+        deployment.at(server).configSet("maxmemory", "1");
+
+        Stream.of("free", "key").forEach(key -> evict(locks, key));
+
+        Await.until("the lock is deleted", () -> deployment.at(server).exists("key") == 0);
+        assertThat(locks.lastOutage()).isEmpty();
+    }
+
+    /** The eviction of the first holder could still be on its way, and would hit the same owner value. */
+    @Test
+    void evictableLockIsNotHandedOff() {
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(deployment.own(EmbeddedRedis.start()).uri()));
+        Sinks.Empty<Void> end = Sinks.empty();
+        Sinks.Empty<Void> begun = Sinks.empty();
+        Mono<String> owner = locks.query("key"); // ends on the event loop, as a handoff requires
+        CompletableFuture<String> first = locks.withLock("key", LASTING,
+                lock -> end.asMono().doFirst(begun::tryEmitEmpty).then(owner)).contextWrite(Evictable::mark).toFuture();
+        begun.asMono().block(Await.PATIENCE);
+        CompletableFuture<String> second = locks.withLock("key", LASTING, lock -> owner).toFuture();
+
+        end.tryEmitEmpty();
+
+        assertThat(second).succeedsWithin(Await.PATIENCE).isNotNull().isNotEqualTo(first.join());
+    }
+
+    private static void assertEvictionFreesTheLock(Supplier<ReactiveRedisLocks> instance, boolean othersAreNotified) {
+        ReactiveRedisLocks holder = instance.get();
+        ReactiveRedisLocks evicting = instance.get();
+        Deployment.awaitLock(holder, "warm");
+        Deployment.awaitLock(evicting, "warm");
+        assertWaiterGetsTheLock("local", holder, evicting, evicting);
+        if (othersAreNotified) {
+            assertWaiterGetsTheLock("remote", holder, evicting, instance.get());
+        }
+    }
+
+    private static void assertWaiterGetsTheLock(String key, ReactiveRedisLocks holder, ReactiveRedisLocks evicting,
+            ReactiveRedisLocks waiting) {
+        RedisLock lock = holder.acquireOrFail(key, LASTING).block(Await.PATIENCE);
+        CompletableFuture<RedisLock> waiter = waiting.acquireOrFail(key, LASTING).toFuture();
+        waiting.query(key).block(Await.PATIENCE); // answered after the waiter's attempt
+
+        evict(evicting, key);
+
+        assertThat(waiter).succeedsWithin(Await.PATIENCE);
+        assertThat(lock.extend(HOUR).block(Await.PATIENCE)).isFalse();
+    }
+
+    private static void evict(ReactiveRedisLocks locks, String key) {
+        locks.release(key, Evictable.ANY_OWNER).block(Await.PATIENCE);
+    }
+}
