@@ -7,8 +7,6 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.cache.Cache;
 import org.springframework.cache.transaction.TransactionAwareCacheDecorator;
 import org.springframework.data.redis.cache.RedisCache;
-import org.springframework.transaction.support.TransactionSynchronization;
-import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.ObjectUtils;
 
@@ -20,6 +18,7 @@ final class SingleFlightDecorator extends TransactionAwareCacheDecorator {
 
     private final Cache cache;
     private final CacheLoads loads;
+    private final CacheChanges changes;
     private final Runnable onUnfixedKey;
     /** Present if the cache is known to pass its loads on to a plain Redis cache, whose keys can be fixed. */
     private final @Nullable SingleFlightRedisCache plain;
@@ -28,6 +27,7 @@ final class SingleFlightDecorator extends TransactionAwareCacheDecorator {
         super(cache instanceof TransactionAwareCacheDecorator aware ? aware.getTargetCache() : cache);
         this.cache = cache;
         this.loads = loads;
+        this.changes = new CacheChanges(cache, loads, this::entryName);
         this.onUnfixedKey = onUnfixedKey;
         this.plain = getTargetCache().getClass() == RedisCache.class && inheritsLoading(cache)
                 ? new SingleFlightRedisCache((RedisCache) getTargetCache(), loads, onUnfixedKey) : null;
@@ -69,34 +69,27 @@ final class SingleFlightDecorator extends TransactionAwareCacheDecorator {
 
     @Override
     public void put(Object key, @Nullable Object value) {
-        cache.put(key, value);
-        onceApplied(() -> loads.changed(entryName(key)));
+        changes.put(key, value);
     }
 
     @Override
     public void evict(Object key) {
-        cache.evict(key);
-        onceApplied(() -> loads.changed(entryName(key)));
+        changes.evict(key);
     }
 
     @Override
     public boolean evictIfPresent(Object key) {
-        boolean present = cache.evictIfPresent(key);
-        loads.changed(entryName(key));
-        return present;
+        return changes.evictIfPresent(key);
     }
 
     @Override
     public void clear() {
-        cache.clear();
-        onceApplied(() -> loads.cleared(cache.getName()::equals));
+        changes.clear();
     }
 
     @Override
     public boolean invalidate() {
-        boolean hadEntries = cache.invalidate();
-        loads.cleared(cache.getName()::equals);
-        return hadEntries;
+        return changes.invalidate();
     }
 
     private static boolean inheritsLoading(Cache decorator) {
@@ -106,21 +99,5 @@ final class SingleFlightDecorator extends TransactionAwareCacheDecorator {
 
     private String entryName(Object key) {
         return plain != null ? plain.entryName(key) : getName() + "::" + ObjectUtils.nullSafeToString(key);
-    }
-
-    /** An unknown decorator may hide a transaction-aware cache, so its change counts both now and at the commit. */
-    private void onceApplied(Runnable action) {
-        boolean inTransaction = TransactionSynchronizationManager.isSynchronizationActive();
-        if (inTransaction && !(cache instanceof RedisCache)) {
-            TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
-                @Override
-                public void afterCommit() {
-                    action.run();
-                }
-            });
-        }
-        if (!inTransaction || !(cache instanceof TransactionAwareCacheDecorator)) {
-            action.run();
-        }
     }
 }

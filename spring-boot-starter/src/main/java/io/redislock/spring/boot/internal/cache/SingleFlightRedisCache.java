@@ -13,12 +13,14 @@ final class SingleFlightRedisCache extends RedisCache {
 
     private final RedisCache cache;
     private final CacheLoads loads;
+    private final CacheChanges changes;
     private final Runnable onUnfixedKey;
 
     SingleFlightRedisCache(RedisCache cache, CacheLoads loads, Runnable onUnfixedKey) {
         super(cache.getName(), cache.getNativeCache(), cache.getCacheConfiguration());
         this.cache = cache;
         this.loads = loads;
+        this.changes = new CacheChanges(cache, loads, this::entryName);
         this.onUnfixedKey = onUnfixedKey;
     }
 
@@ -37,39 +39,32 @@ final class SingleFlightRedisCache extends RedisCache {
 
     @Override
     public void put(Object key, @Nullable Object value) {
-        cache.put(key, value);
-        loads.changed(entryName(key));
+        changes.put(key, value);
     }
 
     @Override
     public void evict(Object key) {
-        cache.evict(key);
-        loads.changed(entryName(key));
+        changes.evict(key);
     }
 
     @Override
     public boolean evictIfPresent(Object key) {
-        boolean present = cache.evictIfPresent(key);
-        loads.changed(entryName(key));
-        return present;
+        return changes.evictIfPresent(key);
     }
 
     @Override
     public void clear() {
-        cache.clear();
-        loads.cleared(getName()::equals);
+        changes.clear();
     }
 
     @Override
     public void clear(String keyPattern) {
         cache.clear(keyPattern);
-        loads.cleared(getName()::equals);
+        changes.cleared();
     }
 
     @Override
     public boolean invalidate() {
-        boolean hadEntries = cache.invalidate();
-        loads.cleared(getName()::equals);
-        return hadEntries;
+        return changes.invalidate();
     }
 }
