@@ -217,7 +217,7 @@ class CachesBesidePlainSpringTest {
         for (int entry = 0; entry < 100; entry++) {
             tracked.cache(Kind.PLAIN).evict("unused" + entry);
         }
-        tracked.locks().query("last").block(PATIENCE); // answered after the evictions' own queries
+        tracked.locks().query("last").block(PATIENCE); // answered after the first evictions
 
         Await.until("only the last key is tracked", () -> trackedKeys() <= before + 1);
     }

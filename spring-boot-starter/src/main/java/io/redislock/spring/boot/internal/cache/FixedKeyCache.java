@@ -39,8 +39,13 @@ final class FixedKeyCache extends RedisCache {
         return origin == other.origin && isKeyFinal() && Arrays.equals(keyBytes, other.keyBytes);
     }
 
-    /** What a hit would give. Throws if the serializer cannot read the value. */
-    ValueWrapper copyOfValue() {
+    /**
+     * What a hit would give. Throws if the serializer cannot read the value.
+     *
+     * <p>Copies are made one at a time, as hits are on their connection. The waiting callers go on together, each on a
+     * thread of its own, and dozens of half-read copies of a large value would fill the heap.
+     */
+    synchronized ValueWrapper copyOfValue() {
         Object stored = super.deserializeCacheValue(Objects.requireNonNull(valueBytes, "read or stored").clone());
         return Objects.requireNonNull(toValueWrapper(stored), "readable");
     }
