@@ -28,6 +28,7 @@ import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.cache.Cache;
 import org.springframework.cache.CacheManager;
+import org.springframework.cache.annotation.CacheEvict;
 import org.springframework.cache.annotation.Cacheable;
 import org.springframework.cache.annotation.EnableCaching;
 import org.springframework.cache.concurrent.ConcurrentMapCacheManager;
@@ -136,6 +137,14 @@ class SingleFlightCachesTest {
     void reactiveMethodWithoutSyncOnANamedCacheIsLogged(CapturedOutput output) {
         instance.withBean(WithoutSync.class).run(context -> assertThat(output.getAll())
                 .containsOnlyOnce("Add sync = true").contains("WithoutSync.named "));
+    }
+
+    @Test
+    void methodThatCannotHaveSyncIsNotToldToAddIt(CapturedOutput output) {
+        instance.withBean(SyncForbidden.class).run(context -> {
+            assertThat(context).hasNotFailed();
+            assertThat(output.getAll()).doesNotContain("sync = true");
+        });
     }
 
     @Test
@@ -367,6 +376,25 @@ class SingleFlightCachesTest {
         @Cacheable("reports")
         public String blocking(String id) {
             return id;
+        }
+    }
+
+    static class SyncForbidden {
+
+        @Cacheable(cacheNames = "reports", unless = "#result == null")
+        public Mono<String> withUnless(String id) {
+            return Mono.just(id);
+        }
+
+        @Cacheable({"reports", "other"})
+        public Mono<String> withTwoCaches(String id) {
+            return Mono.just(id);
+        }
+
+        @Cacheable("reports")
+        @CacheEvict("other")
+        public Mono<String> withAnotherOperation(String id) {
+            return Mono.just(id);
         }
     }
 

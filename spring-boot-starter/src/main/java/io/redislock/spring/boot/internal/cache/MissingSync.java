@@ -12,12 +12,14 @@ import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.reactivestreams.Publisher;
 import org.springframework.cache.annotation.AnnotationCacheOperationSource;
+import org.springframework.cache.interceptor.CacheOperation;
 import org.springframework.cache.interceptor.CacheOperationSource;
 import org.springframework.cache.interceptor.CacheableOperation;
 import org.springframework.core.KotlinDetector;
 import org.springframework.util.ReflectionUtils;
+import org.springframework.util.StringUtils;
 
-/** Warns of a reactive {@code @Cacheable} on a named cache that lacks {@code sync}, and so never joins a flight. */
+/** Warns of a reactive {@code @Cacheable} on a named cache that could join flights, but lacks {@code sync}. */
 final class MissingSync {
 
     private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
@@ -46,7 +48,9 @@ final class MissingSync {
     }
 
     private void check(Class<?> bean, Method method, CacheOperationSource annotations) {
-        Stream.ofNullable(annotations.getCacheOperations(method, bean)).flatMap(Collection::stream)
+        Stream.ofNullable(annotations.getCacheOperations(method, bean))
+                .filter(MissingSync::allowSync)
+                .flatMap(Collection::stream)
                 .filter(operation -> operation instanceof CacheableOperation cacheable && !cacheable.isSync())
                 .flatMap(operation -> operation.getCacheNames().stream())
                 .filter(names::contains)
@@ -54,6 +58,12 @@ final class MissingSync {
                 .ifPresent(name -> LOG.warn("redislock.single-flight-caches names the cache " + WireText.shown(name)
                         + ", but every caller of " + bean.getName() + "." + method.getName()
                         + " that misses loads for itself. Add sync = true to its @Cacheable."));
+    }
+
+    /** With {@code sync} on any other method, Spring would throw at every call. */
+    private static boolean allowSync(Collection<CacheOperation> operations) {
+        return operations.size() == 1 && operations.iterator().next() instanceof CacheableOperation cacheable
+                && cacheable.getCacheNames().size() == 1 && !StringUtils.hasText(cacheable.getUnless());
     }
 
     private static boolean isReactive(Method method) {
