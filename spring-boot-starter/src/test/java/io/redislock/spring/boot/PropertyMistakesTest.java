@@ -232,6 +232,20 @@ class PropertyMistakesTest {
     }
 
     @ParameterizedTest
+    @ValueSource(strings = {"=[a, b]", "=[a b]", "=[a]", "={a,b}", "=a b", "=a;b", "=a|b", "=a # comment", "=${UNSET}",
+        "=$UNSET", "[0]=a, b", "[0]=a,b", "=bÃ¼cher"})
+    void cacheNamesInAnotherSyntaxAreLogged(String assignment, CapturedOutput output) {
+        runner.withPropertyValues("redislock.single-flight-caches" + assignment)
+                .run(context -> assertThat(output.getAll()).contains("selects only a cache of exactly that name"));
+    }
+
+    @Test
+    void usualCacheNamesAreNoMistake(CapturedOutput output) {
+        runner.withPropertyValues("redislock.single-flight-caches=a, shop:b.c-d_e ,users#60,{shop}items,items{shop},ü")
+                .run(context -> assertThat(output.getAll()).doesNotContain("selects only"));
+    }
+
+    @ParameterizedTest
     @ValueSource(strings = {"spring.redislock.single-flight-caches", "redis-locks.single-flight-caches[0]"})
     void cachesUnderAnotherPrefixAreLogged(String name, CapturedOutput output) {
         runner.withPropertyValues(name + "=reports").run(context ->

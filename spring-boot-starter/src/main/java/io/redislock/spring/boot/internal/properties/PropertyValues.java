@@ -23,6 +23,8 @@ public final class PropertyValues {
     private static final Pattern MISREAD = Pattern.compile(
             "[\\xC2-\\xDF][\\x80-\\xBF]|[\\xE0-\\xF4][\\x80-\\xBF]{2}|\\x{FFFD}");
     private static final Pattern EVERY_CACHE = Pattern.compile("(?i)true|on|yes|all");
+    /** Another separator than Spring's comma, a comma that it did not split at, or a bracket around a list. */
+    private static final Pattern LIST_SYNTAX = Pattern.compile("[,;|]|^\\[|]$|^\\{[^}]*$|^[^{]*}$");
     private static final String WRONG_ENCODING = "text that was read in the wrong encoding";
     private static final String ENCODING_REMEDY = "Spring Boot reads .properties files as ISO-8859-1: use \\uXXXX "
             + "escapes or YAML. Environment variables need a UTF-8 locale.";
@@ -74,10 +76,17 @@ public final class PropertyValues {
         String warning = "redislock.single-flight-caches contains %s, which selects only a cache of exactly that "
                 + "name. %s";
         String shown = WireText.shown(name);
-        if (QUOTE.matcher(name).find()) {
+        if (MISREAD.matcher(name).find()) {
+            LOG.warn(warning.formatted(shown, ENCODING_REMEDY));
+        } else if (PLACEHOLDER.matcher(name).find()) {
+            LOG.warn(warning.formatted(shown, "For a placeholder, write ${NAME}, and define NAME."));
+        } else if (QUOTE.matcher(name).find()) {
             LOG.warn(warning.formatted(shown, "Omit the quotes in .properties and environment files."));
         } else if (EVERY_CACHE.matcher(name).matches() || name.contains("*") && !name.equals("*")) {
             LOG.warn(warning.formatted(shown, "List the caches by name, or write * alone for all."));
+        } else if (LIST_SYNTAX.matcher(name).find() || INVISIBLE.matcher(name).find()) {
+            LOG.warn(warning.formatted(shown, "Separate names with commas, without brackets or a comment on the same "
+                    + "line. In a YAML list, give each name its own item."));
         }
     }
 }
