@@ -124,6 +124,22 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 23m, exp_samples: []}
 
+  - name: no alert is critical for a cache's lock
+    interval: 1m
+    input_series:
+      - series: redislock_losses_total{job="shop", instance="a", lock="cache", reason="max_hold_reached"}
+        values: 0x19 1x30
+      - series: redislock_acquire_seconds_count{job="shop", instance="a", lock="cache", outcome="unavailable"}
+        values: 0x19 1x30
+      - {series: *lost, values: 0x19 1x30}
+      - {series: *unavailable, values: 0x19 1x30}
+    promql_expr_test:
+      - expr: count by (lock, severity) (ALERTS{alertstate="firing"})
+        eval_time: 23m
+        exp_samples:
+          - {labels: '{lock="cache", severity="warning"}', value: 2}
+          - {labels: '{lock="orders", severity="critical"}', value: 2}
+
   - name: a lock is stuck after five minutes, unless it is a leader's
     interval: 1m
     input_series:

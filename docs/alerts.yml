@@ -6,6 +6,8 @@
 #   1. It has risen in the last ten minutes.
 #   2. It is positive and new: it was absent ten minutes ago, and not because the scrape failed.
 #   3. It is positive in a process that is younger than that. It may have had the same value before the restart.
+#
+# No alert is critical for the lock named "cache". It belongs to single-flight caches, whose callers go on without it.
 groups:
   - name: redislock
     rules:
@@ -20,7 +22,7 @@ groups:
               and on (job, instance) time() - process_start_time_seconds < 600)
           )
         labels:
-          severity: critical
+          severity: '{{ if eq $labels.lock "cache" }}warning{{ else }}critical{{ end }}'
         annotations:
           summary: "The lock {{ $labels.lock }} was lost while it was held ({{ $labels.reason }})"
           runbook_url: losing-a-lock.md#reasons
@@ -64,7 +66,7 @@ groups:
           )
         for: 2m
         labels:
-          severity: critical
+          severity: '{{ if eq $labels.lock "cache" }}warning{{ else }}critical{{ end }}'
         annotations:
           summary: "Calls have failed because the lock {{ $labels.lock }} was unavailable"
           runbook_url: troubleshooting.md
