@@ -67,8 +67,6 @@
     <redislock.excludedTests>slow,thorough</redislock.excludedTests>
     <!-- Half the CPU time: these JVMs end before the optimizing compiler or a collector with many threads pays. -->
     <redislock.jit>-XX:TieredStopAtLevel=1 -XX:+UseSerialGC -XX:MetaspaceSize=256m</redislock.jit>
-    <!-- "docker", "embedded", a redis:// URI, or empty: Docker where an engine answers, else embedded. -->
-    <redislock.redis/>
     <!-- The absolute path of a server binary that the fixtures run instead of the embedded one. -->
     <redislock.server/>
     <redislock.redis.version>7.0.15</redislock.redis.version>
@@ -229,6 +227,10 @@
             <redirectTestOutputToFile>true</redirectTestOutputToFile>
             <systemPropertyVariables>
               <redislock.thorough>${redislock.thorough}</redislock.thorough>
+              <!--
+                "docker", "embedded", a redis:// URI, or unset: Docker where an engine answers, else embedded. It has no
+                default among the properties above, because that would win over the one that .ci/run puts in MAVEN_OPTS.
+              -->
               <redislock.redis>${redislock.redis}</redislock.redis>
               <redislock.server>${redislock.server}</redislock.server>
               <redislock.redis.version>${redislock.redis.version}</redislock.redis.version>
@@ -246,6 +248,25 @@
         <plugin>
           <artifactId>maven-jar-plugin</artifactId>
           <version>3.5.1</version>
+        </plugin>
+        <plugin>
+          <artifactId>maven-source-plugin</artifactId>
+          <version>3.4.0</version>
+          <executions>
+            <execution>
+              <goals>
+                <goal>jar-no-fork</goal>
+              </goals>
+            </execution>
+          </executions>
+        </plugin>
+        <plugin>
+          <artifactId>maven-install-plugin</artifactId>
+          <version>3.2.0</version>
+        </plugin>
+        <plugin>
+          <artifactId>maven-deploy-plugin</artifactId>
+          <version>3.2.0</version>
         </plugin>
       </plugins>
     </pluginManagement>
@@ -363,6 +384,24 @@
     </profile>
 
     <profile>
+      <!-- mvn -Plocal install: the published modules, with their sources, from which an IDE shows the Javadoc. -->
+      <id>local</id>
+      <modules>
+        <module>spring-boot-starter</module>
+      </modules>
+      <properties>
+        <maven.test.skip>true</maven.test.skip>
+      </properties>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-source-plugin</artifactId>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+
+    <profile>
       <!-- mvn -B -Prelease deploy: see docs/releasing.md. -->
       <id>release</id>
       <modules>
@@ -431,14 +470,6 @@
           </plugin>
           <plugin>
             <artifactId>maven-source-plugin</artifactId>
-            <version>3.4.0</version>
-            <executions>
-              <execution>
-                <goals>
-                  <goal>jar-no-fork</goal>
-                </goals>
-              </execution>
-            </executions>
           </plugin>
           <plugin>
             <artifactId>maven-resources-plugin</artifactId>

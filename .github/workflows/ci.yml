@@ -10,7 +10,7 @@ permissions:
   contents: read
 jobs:
   run:
-    runs-on: ubuntu-24.04 # has Maven, and JDK 17 and 25 in /usr/lib/jvm
+    runs-on: ubuntu-24.04 # has Maven and conda
     timeout-minutes: 45
     strategy:
       fail-fast: false
@@ -28,6 +28,12 @@ jobs:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the releases are built from their commits
+      - uses: actions/setup-java@v5
+        with:
+          distribution: temurin
+          java-version: | # the last one is the default
+            25
+            17
       - uses: actions/cache@v5
         with:
           path: ~/.m2/repository
@@ -38,7 +44,12 @@ jobs:
           mkdir -p ~/.m2/repository
           sudo mkdir -p ~root/.m2
           sudo ln -sT ~/.m2/repository ~root/.m2/repository
-      - run: sudo .ci/run machine ${{ matrix.parts }}
+      - name: Stop the runner's Docker, because the part "containers" starts an engine of its own
+        run: sudo systemctl stop docker.socket docker.service
+      - name: Run ${{ matrix.parts }}
+        run: >-
+          sudo env "PATH=$PATH" "JAVA_HOME=$JAVA_HOME" "JDK25_HOME=$JAVA_HOME_25_X64"
+          .ci/run machine ${{ matrix.parts }}
       - name: Make what root has written readable
         if: ${{ !cancelled() }}
         run: sudo chown -R "$USER" . ~/.m2

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
 import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.Rounds;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
@@ -17,7 +18,8 @@ import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+import org.junit.jupiter.api.condition.EnabledForJreRange;
+import org.junit.jupiter.api.condition.JRE;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -29,8 +31,6 @@ class CrowdedHeapTest {
     /** A JVM with an almost full heap may collect garbage for minutes without running out of memory. */
     private static final int PATIENCE_MINUTES = 3;
 
-    private static final String GENERATIONAL_SHENANDOAH = "-XX:+UseShenandoahGC -XX:ShenandoahGCMode=generational";
-
     /** What {@link CrowdedHeapApplication} does. The bytes are those of each caller. */
     private record Load(int keptMegabytes, int deadMegabytes, int bursts, int calls, int garbageBytes, int keptBytes) {
 
@@ -41,9 +41,8 @@ class CrowdedHeapTest {
     }
 
     /** ZGC has one generation on JDK 17, and two on JDK 25. */
-    static Stream<String> concurrentCollectors() {
-        return Stream.of("-XX:+UseZGC", "-XX:+UseShenandoahGC", GENERATIONAL_SHENANDOAH)
-                .filter(collector -> Runtime.version().feature() >= 25 || !collector.equals(GENERATIONAL_SHENANDOAH));
+    static Stream<String> generationalCollectors() {
+        return Stream.of("-XX:+UseZGC", "-XX:+UseShenandoahGC -XX:ShenandoahGCMode=generational");
     }
 
     @ParameterizedTest
@@ -60,8 +59,16 @@ class CrowdedHeapTest {
 
     @Tag("thorough")
     @ParameterizedTest
-    @MethodSource("concurrentCollectors")
+    @ValueSource(strings = {"-XX:+UseZGC", "-XX:+UseShenandoahGC"})
     void concurrentCollectorsAreJudgedToo(String collector) throws Exception {
+        callsAreRefusedBeforeTheHeapRunsOut(collector);
+    }
+
+    @Tag("thorough")
+    @EnabledForJreRange(min = JRE.JAVA_25)
+    @ParameterizedTest
+    @MethodSource("generationalCollectors")
+    void generationalCollectorsAreJudgedToo(String collector) throws Exception {
         callsAreRefusedBeforeTheHeapRunsOut(collector);
     }
 
@@ -75,15 +82,22 @@ class CrowdedHeapTest {
     @Tag("thorough")
     @Test
     void garbageThatIsMadeDuringACycleRefusesNothing() throws Exception {
-        halfLiveHeapRefusesNothingAmidMuchGarbage("-XX:+UseZGC");
+        halfLiveHeapServesAllOf(4, "-XX:+UseZGC");
     }
 
-    @EnabledIfSystemProperty(named = "redislock.thorough", matches = "true")
+    @Tag("thorough")
     @ParameterizedTest
-    @MethodSource("concurrentCollectors")
-    @ValueSource(strings = {"-XX:+UseG1GC", "-XX:+UseSerialGC", "-XX:+UseParallelGC"})
+    @ValueSource(strings = {"-XX:+UseShenandoahGC", "-XX:+UseG1GC", "-XX:+UseSerialGC", "-XX:+UseParallelGC"})
     void halfLiveHeapRefusesNothingAmidMuchGarbage(String collector) throws Exception {
-        assertThat(run(collector, new Load(60, 0, 4, 30_000, 8192, 0))).containsEntry("served", "120000");
+        halfLiveHeapServesAllOf(Math.max(2, Rounds.of(4)), collector);
+    }
+
+    @Tag("thorough")
+    @EnabledForJreRange(min = JRE.JAVA_25)
+    @ParameterizedTest
+    @MethodSource("generationalCollectors")
+    void generationalCollectorsRefuseNothingAmidMuchGarbage(String collector) throws Exception {
+        halfLiveHeapRefusesNothingAmidMuchGarbage(collector);
     }
 
     @Test
@@ -114,6 +128,11 @@ class CrowdedHeapTest {
 
         assertThat(run("-XX:+UseZGC --limit-modules=" + modules, new Load(0, 0, 1, 30_000, 16_384, 0)))
                 .containsEntry("served", "30000");
+    }
+
+    private static void halfLiveHeapServesAllOf(int bursts, String collector) throws Exception {
+        assertThat(run(collector, new Load(60, 0, bursts, 30_000, 8192, 0)))
+                .containsEntry("served", Integer.toString(bursts * 30_000));
     }
 
     private static Map<String, String> run(String options, int keptMegabytes, int deadMegabytes, int calls)
