@@ -13,6 +13,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>With one generation, {@link SingleGeneration} estimates how much of that is live. With two, it is all in the young
  * one, so only the old one counts. That can grow to the whole heap, and live data soon moves there when room is short.
+ * Young cycles do not correct the old generation's figure, so under generational Shenandoah the heap can count as full
+ * after its data has died, until the backlog has ended.
  */
 final class ConcurrentCollector {
 

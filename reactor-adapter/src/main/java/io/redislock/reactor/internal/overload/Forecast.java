@@ -8,7 +8,7 @@ package io.redislock.reactor.internal.overload;
  * the heap sooner. So this class assumes that the data which no cycle has examined yet resembles the data that the last
  * cycle was the first to examine: if a third of that survived, a third of this counts as live. A cycle that follows
  * right on another examines little that is new, so the previous rate is averaged in. Before the first cycle, that is
- * a half.
+ * a half. If the live data has just grown steeply, the forecast is therefore too high until the next cycle.
  *
  * <p>The forecast may exceed what the last cycle left, because ZGC can run out of memory in the very next one. It does
  * so only while the heap is almost exhausted, and only as far as the growth that the cycle found has continued with the

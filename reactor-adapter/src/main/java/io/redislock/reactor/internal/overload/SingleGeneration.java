@@ -10,6 +10,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Reads the heap of a concurrent collector with one generation during one backlog, for {@link Survivors} and
  * {@link Forecast}. Not thread-safe.
+ *
+ * <p>The forecast needs the details of each cycle, which come from the module {@code jdk.management}. Without it, what
+ * callers retain counts only after a second cycle, and that can be too late for a sudden burst.
  */
 final class SingleGeneration {
 
