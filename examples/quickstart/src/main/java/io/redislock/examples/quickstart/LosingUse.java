@@ -40,7 +40,7 @@ final class LosingUse {
                 .autoRenew(Duration.ofMinutes(10)); // maximum hold
         // end
         Mono<String> report = locks.withLock("report", renewed, lock -> write(lock))
-                .onErrorResume(LockLostException.class, lost -> Mono.just("the lock was lost: " + lost.reason()));
+                .onErrorResume(LockLostException.class, lost -> Mono.just("report: LOST, reason " + lost.reason()));
         // snippet: watch
         Flux<String> sent = Flux.usingWhen(
                 locks.acquire("outbox", renewed),
@@ -49,7 +49,7 @@ final class LosingUse {
                         .takeUntilOther(lock.lost()),
                 RedisLock::release);
         // end
-        return story.chapter("Losing: somebody deletes the keys of locks that are held",
+        return story.chapter("Losing: the keys of two locks, report and outbox, are deleted while they are held",
                 report.doOnNext(story::tell)
                         .thenMany(sent)
                         .doOnNext(story::tell)
@@ -67,13 +67,13 @@ final class LosingUse {
 
     private Mono<String> send(RedisLock lock, String message) {
         if (message.equals("first")) {
-            return Mono.just("first message: sent");
+            return Mono.just("outbox: the first message is sent");
         }
         // The next renewal would find out. Extending by hand does so at once.
         return somebodyDeletesTheKeyOf(lock)
                 .then(lock.extend(Duration.ofSeconds(30)))
                 .then(Mono.<String>never())
-                .doOnCancel(() -> story.tell(message + " message: cancelled, the lock is " + lock.state()));
+                .doOnCancel(() -> story.tell("outbox: " + lock.state() + ", so the next message is cancelled"));
     }
 
     /** Here with its value, but a DEL of any client does the same. */
@@ -85,6 +85,6 @@ final class LosingUse {
         double deleted = registry.get("redislock.losses")
                 .tags("lock", "nightly", "reason", "deleted").counter().count();
         double held = registry.get("redislock.held").tag("lock", "nightly").gauge().value();
-        story.tell(String.format("meters: %.0f losses, %.0f held", deleted, held));
+        story.tell(String.format("meters: %.0f locks lost, %.0f held", deleted, held));
     }
 }

@@ -112,10 +112,10 @@ class QuickstartTest {
     @Test
     void whatIsLostIsToldToTheCallerTheWorkAndTheOperator() {
         assertThat(chapter("7. Losing")).containsExactly(
-                "the lock was lost: DELETED",
-                "first message: sent",
-                "second message: cancelled, the lock is LOST",
-                "meters: 2 losses, 0 held");
+                "report: LOST, reason DELETED",
+                "outbox: the first message is sent",
+                "outbox: LOST, so the next message is cancelled",
+                "meters: 2 locks lost, 0 held");
     }
 
     @Test
