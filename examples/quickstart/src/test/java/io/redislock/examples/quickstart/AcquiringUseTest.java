@@ -75,12 +75,18 @@ class AcquiringUseTest {
         String owner = UUID.randomUUID().toString();
         // snippet: take-release
         Mono<Boolean> taken = locks.take("stock", owner, Duration.ofSeconds(30)); // false if busy
-        Mono<Boolean> released = locks.release("stock", owner); // false if it is no longer yours
+        Mono<Boolean> extended = locks.extend("stock", owner, Duration.ofMinutes(1)); // false if it is no longer yours
+        Mono<String> holder = locks.query("stock"); // empty if free
+        Mono<Boolean> released = locks.release("stock", owner);
         // end
 
         assertThat(taken.block(Await.PATIENCE)).isTrue();
         assertThatThrownBy(() -> locks.acquireOrFail("stock", locks.defaults().noWait()).block()).matches(busy());
+        assertThat(extended.block(Await.PATIENCE)).isTrue();
+        assertThat(holder.block(Await.PATIENCE)).isEqualTo(owner);
         assertThat(released.repeat(1).collectList().block(Await.PATIENCE)).containsExactly(true, false);
+        assertThat(extended.block(Await.PATIENCE)).isFalse();
+        assertThat(holder.block(Await.PATIENCE)).isNull();
     }
 
     private Mono<Boolean> occupy(String key) {
