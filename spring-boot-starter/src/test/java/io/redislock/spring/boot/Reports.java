@@ -15,7 +15,6 @@ import reactor.core.publisher.Mono;
 record Reports(ReactiveRedisLocks locks, ReactiveRedisTemplate<String, String> redis,
         Supplier<Mono<String>> builder) {
 
-    // snippet: flight-template
     static final LockOptions REBUILD =
             LockOptions.defaults().expiry(Duration.ofSeconds(5)).waitAtMost(Duration.ofSeconds(50));
 
@@ -26,7 +25,6 @@ record Reports(ReactiveRedisLocks locks, ReactiveRedisTemplate<String, String> r
                 lock -> build(tenant, id).timeout(Duration.ofSeconds(20))
                         .delayUntil(built -> redis.opsForValue().set(key, built, Duration.ofMinutes(10))));
     }
-    // end
 
     // snippet: flight-versioned
     Mono<String> currentReport(String tenant, String id) {
