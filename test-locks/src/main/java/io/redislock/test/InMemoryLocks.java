@@ -8,7 +8,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.test.internal.InMemoryLockStore;
-import io.redislock.test.internal.ReactorClock;
+import io.redislock.test.internal.TestTime;
 import java.lang.reflect.Constructor;
 import java.time.Duration;
 import java.util.Objects;
@@ -27,6 +27,10 @@ import reactor.core.publisher.Mono;
  *         .verifyError(LockNotAcquiredException.class);
  * }</pre>
  *
+ * <p>A loss that a test causes is deterministic: {@link #lose}, {@link #makeBusy} and {@link #reset} cancel the work on
+ * the calling thread, before they return. A coroutine or a blocking function has been told by then, but may end later.
+ * During an {@linkplain #makeUnavailable outage}, the holder learns of the loss only when that or its lease ends.
+ *
  * <p>Time is Reactor's virtual time while that is installed, as by {@code StepVerifier.withVirtualTime}, and real time
  * otherwise. One instance can be used in both. But no lock should be held or waited for when virtual time begins or
  * ends: Reactor drops all timers then, so the lock would not be renewed, and the caller not woken.
@@ -36,6 +40,7 @@ public final class InMemoryLocks extends ForwardingLocks {
     private static final String ANOTHER_PROCESS = "another process";
 
     private final InMemoryLockStore store;
+    private final TestTime time;
 
     /** Locks with the default options. */
     public InMemoryLocks() {
@@ -44,16 +49,22 @@ public final class InMemoryLocks extends ForwardingLocks {
 
     /** @param defaults the options of calls without options of their own */
     public InMemoryLocks(LockOptions defaults) {
-        this(new ReactorClock(), defaults);
+        this(new TestTime(), defaults);
     }
 
-    private InMemoryLocks(LeaseClock clock, LockOptions defaults) {
-        this(new InMemoryLockStore(clock), clock, defaults);
+    private InMemoryLocks(TestTime time, LockOptions defaults) {
+        this(new InMemoryLockStore(time) {
+            @Override
+            public boolean pacesChecks() {
+                return false;
+            }
+        }, time, defaults);
     }
 
-    private InMemoryLocks(InMemoryLockStore store, LeaseClock clock, LockOptions defaults) {
-        super(on(store, clock, Objects.requireNonNull(defaults, "defaults")));
+    private InMemoryLocks(InMemoryLockStore store, TestTime time, LockOptions defaults) {
+        super(on(store, time, Objects.requireNonNull(defaults, "defaults")));
         this.store = store;
+        this.time = time;
         store.watching(true);
     }
 
@@ -78,7 +89,7 @@ public final class InMemoryLocks extends ForwardingLocks {
      * @param key the key of the lock
      */
     public void makeBusy(String key) {
-        store.put(key, ANOTHER_PROCESS, null);
+        time.announcingLosses(() -> store.put(key, ANOTHER_PROCESS, null));
     }
 
     /**
@@ -104,7 +115,7 @@ public final class InMemoryLocks extends ForwardingLocks {
             throw new IllegalStateException("The lock \"" + key + "\" cannot be lost: it is not held here. "
                     + "The work under it must be running; in a test it can be Mono.never()");
         }
-        store.delete(key);
+        time.announcingLosses(() -> store.delete(key));
     }
 
     private boolean isBusyElsewhere(String key) {
@@ -124,7 +135,7 @@ public final class InMemoryLocks extends ForwardingLocks {
     /** Makes Redis reachable again. Its keys are still there, unless they have expired. */
     public void makeAvailable() {
         store.unreachable(false);
-        store.watching(true);
+        time.announcingLosses(() -> store.watching(true));
     }
 
     /**

@@ -80,7 +80,7 @@ final class OwnershipCheck {
             held.lease().lose(loss);
         } else if (changes.addAndGet(-seen) != 0) {
             checkAgain();
-        } else {
+        } else if (store.pacesChecks()) {
             growGap();
         }
     }

@@ -84,7 +84,7 @@ public record Signals(Time time, @Nullable Scheduler scheduler, LockListener lis
     void onExpiryTimer(Runnable task) {
         Runnable counted = delayingClose(task);
         try {
-            time.forExpiries().timers().schedule(counted);
+            time.scheduleLoss(counted);
         } catch (RejectedExecutionException shutDown) {
             counted.run();
         }

@@ -41,6 +41,11 @@ public interface LockStore {
      */
     boolean isWatched(String keyOnTheWire);
 
+    /** Whether checks of a lease are spaced out to spare a server. If not, each reported change is checked at once. */
+    default boolean pacesChecks() {
+        return true;
+    }
+
     /** Whether others can change this key while a lease on it stays valid. */
     default boolean changesWhileHeld(LockKey key) {
         return key.sharing().isShared();

@@ -33,6 +33,11 @@ public interface Time extends LeaseClock {
         return this;
     }
 
+    /** Runs the announcement of a loss without delay, but outside the present call, which may hold a monitor. */
+    default void scheduleLoss(Runnable announcement) {
+        forExpiries().timers().schedule(announcement);
+    }
+
     /** For the application's code. */
     default Threads threads() {
         return ReactorTime.PRESENT_THREAD;
