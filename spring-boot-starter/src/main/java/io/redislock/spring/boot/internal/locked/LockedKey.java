@@ -17,8 +17,10 @@ import java.lang.reflect.Field;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.convert.TypeDescriptor;
 import org.springframework.expression.EvaluationContext;
+import org.springframework.expression.EvaluationException;
 import org.springframework.expression.ExpressionException;
 import org.springframework.expression.PropertyAccessor;
+import org.springframework.expression.TypeLocator;
 import org.springframework.expression.spel.SpelNode;
 import org.springframework.expression.spel.ast.InlineList;
 import org.springframework.expression.spel.ast.StringLiteral;
@@ -27,6 +29,7 @@ import org.springframework.expression.spel.standard.SpelExpression;
 import org.springframework.expression.spel.standard.SpelExpressionParser;
 import org.springframework.expression.spel.support.ReflectivePropertyAccessor;
 import org.springframework.expression.spel.support.StandardEvaluationContext;
+import org.springframework.expression.spel.support.StandardTypeLocator;
 import org.springframework.util.ClassUtils;
 import org.springframework.util.CollectionUtils;
 import org.springframework.util.StringUtils;
@@ -37,6 +40,7 @@ final class LockedKey {
     private static final List<String> ALWAYS_KNOWN = List.of("this", "root");
     private static final TypeDescriptor TEXT = TypeDescriptor.valueOf(String.class);
     private static final String LOCK_EACH = "To lock each element, write keys = \"#ids.!['order:' + #this]\".";
+    private static final String OUTSIDE_THE_QUOTES = "Write arguments outside the quotes: 'order:' + #id.";
 
     private final Method method;
     private final SpelExpression expression;
@@ -48,6 +52,7 @@ final class LockedKey {
     private final Map<String, Integer> positions;
     /** Shared by all calls, because an accessor remembers the getters that it has found. */
     private final List<PropertyAccessor> properties = List.of(new ReflectivePropertyAccessor());
+    private final TypeLocator types;
     private final boolean spellsNull;
     /** Whether it has a list of one, as in {@code 'order:' + {#id}}. */
     private final boolean hasBraces;
@@ -64,6 +69,7 @@ final class LockedKey {
         this.names = Methods.parameterNames(method);
         this.annotatedNames = Methods.parameterNames(annotated);
         this.positions = positions();
+        this.types = typesOf(annotated.getDeclaringClass());
         try {
             this.expression = new SpelExpressionParser().parseRaw(text);
         } catch (ExpressionException | IllegalArgumentException malformed) {
@@ -72,13 +78,14 @@ final class LockedKey {
         }
         List<String> literals = nodes(expression.getAST()).filter(StringLiteral.class::isInstance)
                 .map(SpelNode::toStringAST).toList();
-        literals.forEach(this::warnIfNotMeantLiterally);
         this.spellsNull = literals.stream().anyMatch(literal -> literal.contains("null"));
         this.hasBraces = nodes(expression.getAST())
                 .anyMatch(node -> node instanceof InlineList && node.getChildCount() == 1);
         List<String> variables = nodes(expression.getAST()).filter(VariableReference.class::isInstance)
                 .map(variable -> variable.toStringAST().substring(1)).toList();
         variables.forEach(this::requireArgument);
+        boolean readsArgument = variables.stream().anyMatch(positions::containsKey);
+        literals.forEach(literal -> warnIfNotMeantLiterally(literal, readsArgument));
         if (variables.isEmpty()) {
             requireQuotes();
         }
@@ -177,7 +184,23 @@ final class LockedKey {
         };
         context.setTypeConverter(parts);
         context.setPropertyAccessors(properties);
+        context.setTypeLocator(types);
         return context;
+    }
+
+    /**
+     * Finds {@code T(..)} as the annotated class would. The loader of the present thread comes second: Reactor's
+     * threads outlive a restart by Spring Boot's devtools, and keep a loader with the classes from before it.
+     */
+    private static TypeLocator typesOf(Class<?> annotated) {
+        TypeLocator own = new StandardTypeLocator(annotated.getClassLoader());
+        return name -> {
+            try {
+                return own.findType(name);
+            } catch (EvaluationException unknown) { // a library's annotation may name a class of the application
+                return new StandardTypeLocator().findType(name);
+            }
+        };
     }
 
     /** Later entries win as in Spring's own expressions, where #p1 is the second argument even if the first is p1. */
@@ -214,14 +237,24 @@ final class LockedKey {
         }
     }
 
-    private void warnIfNotMeantLiterally(String literal) {
+    private void warnIfNotMeantLiterally(String literal, boolean readsArgument) {
         String finding = WireText.shown(literal) + " in the key is taken literally";
         if (literal.contains("${")) {
             warnings.warn(finding, "Keys have no placeholders: set redislock.key-prefix, or pass an argument.");
-        } else if (literal.contains("#{") || Stream.concat(names.stream(), annotatedNames.stream())
-                .anyMatch(name -> literal.contains("#" + name))) {
-            warnings.warn(finding, "Write arguments outside the quotes: 'order:' + #id.");
+        } else if (literal.contains("#{") || allNames().anyMatch(name -> literal.contains("#" + name))) {
+            warnings.warn(finding, OUTSIDE_THE_QUOTES);
+        } else if (!readsArgument && allNames().anyMatch(name -> isInBraces(name, literal))) { // else a hash tag
+            warnings.warn(finding + ", so all calls share one lock", OUTSIDE_THE_QUOTES + " Changing a key is not safe "
+                    + "in a rolling deploy, because old and new instances take different locks: stop the old first.");
         }
+    }
+
+    private Stream<String> allNames() {
+        return Stream.concat(names.stream(), annotatedNames.stream());
+    }
+
+    private static boolean isInBraces(String name, String literal) {
+        return literal.contains("{" + name + "}") || literal.contains("{" + name + ".");
     }
 
     /** Without its quotes a constant key is an expression too, of things that do not exist. */

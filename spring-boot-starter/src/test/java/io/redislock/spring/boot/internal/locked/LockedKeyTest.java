@@ -71,7 +71,12 @@ class LockedKeyTest {
                 arguments("'order:' + #id.toString()", Mono.just(7), "order:MonoJust", "publisher or future"),
                 arguments("'' + #id", new Hashed(), Hashed.class.getName() + "@7", "hash code"),
                 arguments("'${app}:' + #id", 7, "${app}:7", "redislock.key-prefix"),
-                arguments("'order:#id'", 7, "order:#id", "outside the quotes"));
+                arguments("'order:#id'", 7, "order:#id", "outside the quotes"),
+                arguments("'order:#{id}'", 7, "order:#{id}", "outside the quotes"),
+                arguments("'order:${id}'", 7, "order:${id}", "redislock.key-prefix"),
+                arguments("'order:{id}'", 7, "order:{id}", "not safe in a rolling deploy"),
+                arguments("'order:' + '{orderId}'", 7, "order:{orderId}", "all calls share one lock"),
+                arguments("'order:{id.number}'", 7, "order:{id.number}", "'order:' + #id"));
     }
 
     @ParameterizedTest
@@ -87,6 +92,8 @@ class LockedKeyTest {
     static Stream<Arguments> sound() {
         return Stream.of(
                 arguments("'order:' + #orderId", 7, "order:7"),
+                arguments("'{id}:' + #a0", 7, "{id}:7"),
+                arguments("'{identity}:report'", 7, "{identity}:report"),
                 arguments("'order:' + #id", "null,java.lang.Object@1f", "order:null,java.lang.Object@1f"),
                 arguments("'order:' + (#id ?: 'none')", null, "order:none"),
                 arguments("'order:' + #id[0]", List.of(1, 2), "order:1"),
@@ -99,6 +106,17 @@ class LockedKeyTest {
     void soundKeyGetsNoWarning(String expression, @Nullable Object id, String expected, CapturedOutput log) {
         assertThat(key(expression).of(new Object[] {id})).containsExactly(expected);
         assertThat(log).doesNotContain("@Locked");
+    }
+
+    @Test
+    void typeIsFoundOnAThreadWhoseLoaderDoesNotKnowIt() {
+        LockedKey key = key("T(" + Keys.class.getName() + ").order(#id)");
+        ClassLoader before = ClassUtils.overrideThreadContextClassLoader(ClassLoader.getPlatformClassLoader());
+        try {
+            assertThat(key.of(new Object[] {7})).containsExactly("order:7");
+        } finally {
+            Thread.currentThread().setContextClassLoader(before);
+        }
     }
 
     @Test
@@ -212,6 +230,13 @@ class LockedKeyTest {
         @Locked("#p1 + #p2")
         public Mono<Void> swap(String p1, String p2) {
             return Mono.empty();
+        }
+    }
+
+    public static class Keys {
+
+        public static String order(int id) {
+            return "order:" + id;
         }
     }
 
