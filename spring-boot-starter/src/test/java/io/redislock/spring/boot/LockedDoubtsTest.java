@@ -179,7 +179,7 @@ class LockedDoubtsTest {
         Job self;
 
         @Override
-        @Locked("'job'")
+        @Locked(value = "'job'", skipIfBusy = true)
         @Scheduled(cron = "${cron:0 0 3 * * *}")
         public Mono<Boolean> run() {
             return RedisLock.current().hasElement();

@@ -36,6 +36,17 @@ class LockedTimingMistakesTest {
     }
 
     @Test
+    void aCronJobThatEveryInstanceRunsInTurnIsLogged(CapturedOutput output) {
+        runner.withBean(CronJobs.class).withPropertyValues("off=-", "on=@daily").run(context -> {
+            assertThat(context).hasNotFailed();
+            assertThat(Logged.all(output).lines().filter(line -> line.contains("@Locked on ")))
+                    .allSatisfy(line -> assertThat(line).contains("cron job", "skipIfBusy", "atLeast", "repeated-job"))
+                    .map(line -> line.replaceFirst(".*CronJobs\\.(\\w+): .*", "$1"))
+                    .containsExactlyInAnyOrder("waiting", "patient", "configured");
+        });
+    }
+
+    @Test
     void aVoidJobIsAdvisedToSkipAndToHold() {
         runner.withBean(VoidJob.class).run(context -> assertThat(context).getFailure().rootCause()
                 .hasMessageContainingAll("noWait().holdAtLeast(..)", "onErrorComplete(busy())", "skipIfBusy = true")
@@ -76,7 +87,7 @@ class LockedTimingMistakesTest {
             return Mono.empty();
         }
 
-        @Scheduled(cron = HOURLY)
+        @Scheduled(fixedDelay = 1000)
         @Locked("'job'")
         Mono<Void> soundInTurns() {
             return Mono.empty();
@@ -85,6 +96,55 @@ class LockedTimingMistakesTest {
         @Scheduled(cron = HOURLY)
         @Locked(value = "'job'", atLeast = "5s", suppressWarnings = "repeated-job")
         Mono<Void> soundSuppressed() {
+            return Mono.empty();
+        }
+    }
+
+    static class CronJobs {
+
+        @Scheduled(cron = HOURLY)
+        @Locked("'job'")
+        Mono<Void> waiting() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = HOURLY)
+        @Locked(value = "'job'", skipIfBusy = true, waitAtMost = "10s")
+        Mono<Void> patient() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = "${off}")
+        @Scheduled(cron = "${on}")
+        @Locked("'job'")
+        Mono<Void> configured() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = Scheduled.CRON_DISABLED)
+        @Scheduled(cron = "${off}")
+        @Scheduled(cron = "#{'-'}")
+        @Scheduled(cron = "${unset:}", fixedRate = 1000)
+        @Locked("'job'")
+        Mono<Void> disabled() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = HOURLY)
+        @Locked(value = "'job'", skipIfBusy = true)
+        Mono<Void> skipping() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = HOURLY)
+        @Locked(value = "'job'", readLock = true)
+        Mono<Void> reading() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = HOURLY)
+        @Locked(value = "'job'", suppressWarnings = "repeated-job")
+        Mono<Void> suppressed() {
             return Mono.empty();
         }
     }

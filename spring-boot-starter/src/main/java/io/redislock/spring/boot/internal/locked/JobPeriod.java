@@ -32,14 +32,38 @@ final class JobPeriod {
         return MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY).isPresent(Scheduled.class);
     }
 
-    /** A minimum hold says that a trigger is meant to run once, but an instance that waits it out runs it again. */
-    static void warnIfRepeated(Method method, boolean skipIfBusy, LockOptions options, LockedWarnings warnings) {
+    /**
+     * A minimum hold or a cron says that a trigger is meant to run once, but an instance that waits for the lock runs
+     * it again. A poller has neither, and may well take turns.
+     */
+    static void warnIfRepeated(Method method, boolean skipIfBusy, LockOptions options,
+            UnaryOperator<String> placeholders, LockedWarnings warnings) {
         Duration hold = Collections.max(List.of(options.holdAtLeast(), options.holdAfter()));
         boolean outwaits = options.waitAtMost()
-                .map(wait -> skipIfBusy ? wait.compareTo(hold) >= 0 : !wait.isZero()).orElse(true);
-        if (!hold.isZero() && outwaits && isScheduled(method)) {
+                .map(wait -> !wait.isZero() && (!skipIfBusy || wait.compareTo(hold) >= 0)).orElse(true);
+        if (!outwaits || !isScheduled(method)) {
+            return;
+        }
+        if (!hold.isZero()) {
             warnings.doubt(LockedWarnings.REPEATED_JOB, "the job has a minimum hold, but the other instances wait for "
                     + "its lock, so they run it again or fail as busy", "Set skipIfBusy = true, and no waitAtMost.");
+        } else if (!options.isReadLock() && schedules(method).anyMatch(schedule -> hasCron(schedule, placeholders))) {
+            warnings.doubt(LockedWarnings.REPEATED_JOB, "the other instances wait for the lock of this cron job, so "
+                    + "each of them runs it in turn", "To run it once, set skipIfBusy = true and no waitAtMost, and "
+                    + "set atLeast to more than the clock skew of your instances, but at most half the job's period.");
+        }
+    }
+
+    private static Stream<Scheduled> schedules(Method method) {
+        return AnnotatedElementUtils.getMergedRepeatableAnnotations(method, Scheduled.class, Schedules.class).stream();
+    }
+
+    /** False for a disabled cron, and for an expression, which may disable it. */
+    private static boolean hasCron(Scheduled schedule, UnaryOperator<String> placeholders) {
+        try {
+            return CronExpression.isValidExpression(placeholders.apply(schedule.cron()));
+        } catch (IllegalArgumentException unresolved) { // Spring reports that
+            return false;
         }
     }
 
@@ -48,7 +72,7 @@ final class JobPeriod {
             Method method, LockOptions options, UnaryOperator<String> placeholders, LockedWarnings warnings) {
         boolean after = options.holdAfter().compareTo(options.holdAtLeast()) > 0;
         String hold = after ? "holdAfter" : "atLeast";
-        AnnotatedElementUtils.getMergedRepeatableAnnotations(method, Scheduled.class, Schedules.class).stream()
+        schedules(method)
                 .flatMap(schedule -> periods(schedule, placeholders))
                 .min(Comparator.naturalOrder())
                 .filter(period -> (after ? options.holdAfter() : options.holdAtLeast()).compareTo(period) >= 0)

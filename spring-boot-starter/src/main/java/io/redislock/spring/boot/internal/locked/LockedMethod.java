@@ -112,7 +112,7 @@ final class LockedMethod implements MethodInterceptor {
             if (skipIfBusy) {
                 JobPeriod.warnIfCovered(method, own, placeholders, warnings);
             }
-            JobPeriod.warnIfRepeated(method, skipIfBusy, own, warnings);
+            JobPeriod.warnIfRepeated(method, skipIfBusy, own, placeholders, warnings);
             if (!locked.expiry().isEmpty()) { // the configured expiry is known only at the first call
                 warnIfMeantAsInterval(locked, own);
             }
