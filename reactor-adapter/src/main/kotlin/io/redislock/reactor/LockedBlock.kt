@@ -39,10 +39,13 @@ import reactor.core.publisher.Sinks
  * The release begins when the block, its children and the holds on its [WorkScope] have ended, for any reason. So after
  * a result the lock can mostly be handed on from any thread. After a failure or a cancel it is not handed on: a `Mono`
  * that was awaited then may still be in the middle of a step.
+ *
+ * @param original the application's own function, which [block] may wrap
  */
 @JvmSynthetic
 internal suspend fun <T> Mono<RedisLock>.thenLocked(
     finishOnCancel: Boolean,
+    original: Any,
     block: suspend CoroutineScope.(RedisLock) -> T,
 ): T {
     val caller = currentCoroutineContext()
@@ -74,6 +77,7 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
         throw outcome.exceptionOrNull()?.apply { addSuppressed(other) } ?: other.also(WorkErrors::mark)
     }
     val result = outcome.getOrThrow()
+    warnIfUnawaited(result, original, lock)
     GuardedWork.lossOf(lock)?.let { throw it }
     return result
 }
@@ -82,7 +86,7 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
 @JvmSynthetic
 internal suspend fun Candidacy.Term.serve(block: suspend CoroutineScope.(RedisLock) -> Unit): Candidacy.Term? =
     try {
-        elected().thenLocked(finishOnCancel = false, block)
+        elected().thenLocked(finishOnCancel = false, original = block, block)
         null
     } catch (failure: RedisLockException) {
         when {

@@ -10,6 +10,7 @@ import io.redislock.reactor.internal.flight.detachedMono
 import io.redislock.reactor.internal.work.WorkScope
 import java.time.Duration
 import kotlinx.coroutines.CoroutineScope
+import kotlinx.coroutines.coroutineScope
 import kotlinx.coroutines.currentCoroutineContext
 import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.emitAll
@@ -37,6 +38,9 @@ public suspend fun <T> ReactiveRedisLocks.withLockAndAwait(
  * Under `Dispatchers.Unconfined`, as in suspending handlers of Spring WebFlux, the block begins on the thread of the
  * signal, mostly Lettuce's event loop, where it must not block.
  *
+ * Await all work inside the block. A `Mono`, a `Flow` or an unfinished future that it returns would run after the
+ * release, and causes one warning.
+ *
  * An exception of the block is thrown as it is, also if the release has a problem. An exception of a child cancels the
  * other children. Cancelling the caller, or a `withTimeout` around this call, ends the wait for the lock, or cancels
  * the block and then releases the lock. With [LockOptions.finishOnCancel] a block that has begun runs to its end
@@ -54,7 +58,7 @@ public suspend fun <T> ReactiveRedisLocks.withLockAndAwait(
     key: String,
     options: LockOptions,
     block: suspend CoroutineScope.(RedisLock) -> T,
-): T = acquireOrFail(key, options.aroundWork()).thenLocked(options.isFinishOnCancel, block)
+): T = acquireOrFail(key, options.aroundWork()).thenLocked(options.isFinishOnCancel, original = block, block)
 
 /**
  * As [withLockAndAwait], but returns `null` when the lock stayed busy and [block] was not called. A busy lock inside
@@ -110,7 +114,7 @@ public suspend fun <T> ReactiveRedisLocks.withLocksAndAwait(
     options: LockOptions,
     block: suspend CoroutineScope.(Map<String, RedisLock>) -> T,
 ): T = SeveralKeys.acquireOrFail(this, keys, options.aroundWork())
-    .thenLocked(options.isFinishOnCancel) { all -> block(SeveralKeys.parts(all)) }
+    .thenLocked(options.isFinishOnCancel, original = block) { all -> block(SeveralKeys.parts(all)) }
 
 /** As the other [withLocksAsFlow] with the default options of these locks. */
 public fun <T> ReactiveRedisLocks.withLocksAsFlow(
@@ -209,7 +213,7 @@ public suspend fun <T> ReactiveRedisLocks.singleFlightAndAwait(
         singleFlight(key, options, detachedMono(caller) { lookup() }) { lock ->
             detachedMono(caller) {
                 lock.requireHeld()
-                compute(lock)
+                coroutineScope { compute(lock) }.also { warnIfUnawaited(it, compute, lock) }
             }
         }.awaitValue()
     @Suppress("UNCHECKED_CAST") // null only if a computation for this key has returned it

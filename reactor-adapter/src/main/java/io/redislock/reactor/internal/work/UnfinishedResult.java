@@ -8,8 +8,8 @@ import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 
-/** Warns of a blocking function that returns its work instead of doing it, once for each place in the code. */
-final class UnfinishedResult {
+/** Warns of a blocking or suspending function that returns its work instead of doing it, once for each place. */
+public final class UnfinishedResult {
 
     private static final Log LOG = Log.of("io.redislock.reactor.RedisLock");
     /** Names, because the classes would keep their loaders alive. */
@@ -20,13 +20,25 @@ final class UnfinishedResult {
 
     /** @param function the application's own, whose class identifies the place */
     static <T> @Nullable T checked(@Nullable T result, Object function, String key) {
-        boolean unfinished = result instanceof Publisher || result instanceof Future<?> future && isPending(future);
-        if (unfinished && REPORTED.add(function.getClass().getName())) {
+        if (isUnfinished(result) && REPORTED.add(function.getClass().getName())) {
             LOG.warn("The blocking function {} under the lock {} has returned a publisher or an unfinished future, "
                     + "which runs after the release, if at all. Use withLock or withLocks for work that does not block",
                     function.getClass().getName(), WireText.shown(key));
         }
         return result;
+    }
+
+    /** @param block the application's own, whose class identifies the place */
+    public static void warnOfSuspending(Object block, String key) {
+        if (REPORTED.add(block.getClass().getName())) {
+            LOG.warn("The suspending block {} under the lock {} has returned a publisher, a flow or an unfinished "
+                    + "future, which runs after the release, if at all. Await the result inside the block, for example "
+                    + "with awaitSingleOrNull(), await() or toList()", block.getClass().getName(), WireText.shown(key));
+        }
+    }
+
+    public static boolean isUnfinished(@Nullable Object result) {
+        return result instanceof Publisher || result instanceof Future<?> future && isPending(future);
     }
 
     private static boolean isPending(Future<?> future) {
