@@ -18,6 +18,8 @@
     <module>kotlin</module>
     <module>spring-boot</module>
     <module>spring-boot-3-kotlin</module>
+    <module>kafka</module>
+    <module>kafka-boot-3</module>
   </modules>
 
   <properties>

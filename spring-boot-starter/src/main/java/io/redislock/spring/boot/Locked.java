@@ -135,7 +135,7 @@ public @interface Locked {
     /**
      * {@return the warnings about this method that are not to be logged, because the code is meant that way} Each
      * warning that can be suppressed gives its name: {@code self-call}, {@code late-body}, {@code http-client},
-     * {@code listener}, {@code native-image}, {@code repeated-job} or {@code short-hold}.
+     * {@code listener}, {@code kafka-listener}, {@code native-image}, {@code repeated-job} or {@code short-hold}.
      */
     String[] suppressWarnings() default {};
 }

@@ -1,0 +1,44 @@
+package shop;
+
+import io.redislock.reactor.ReactiveRedisLocks;
+import java.time.Duration;
+import java.util.Map;
+import org.apache.kafka.clients.consumer.ConsumerRecord;
+import org.springframework.context.annotation.Bean;
+import org.springframework.kafka.annotation.KafkaListener;
+import org.springframework.kafka.listener.DefaultErrorHandler;
+import org.springframework.stereotype.Component;
+import org.springframework.util.backoff.FixedBackOff;
+import reactor.core.publisher.Mono;
+
+// snippet: account-events
+@Component
+class AccountEvents {
+
+    interface Accounts {
+        Mono<Void> apply(String accountId, String event); // idempotent
+    }
+
+    private final ReactiveRedisLocks locks;
+    private final Accounts accounts;
+
+    AccountEvents(ReactiveRedisLocks locks, Accounts accounts) {
+        this.locks = locks;
+        this.accounts = accounts;
+    }
+
+    @KafkaListener(topics = "account-events", groupId = "shop", properties = "max.poll.records=5")
+    void onEvent(ConsumerRecord<String, String> record) {
+        String id = record.key();
+        locks.withLock("account:" + id, locks.defaults().finishOnCancel(), lock -> accounts.apply(id, record.value()))
+                .block(Duration.ofSeconds(40)); // for the wait and the work together
+    }
+
+    @Bean
+    static DefaultErrorHandler retryUntilApplied() {
+        var handler = new DefaultErrorHandler(new FixedBackOff(1000, FixedBackOff.UNLIMITED_ATTEMPTS));
+        handler.setClassifications(Map.of(), true); // retries every type of exception
+        return handler;
+    }
+}
+// end

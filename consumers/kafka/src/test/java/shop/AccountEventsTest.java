@@ -1,0 +1,148 @@
+package shop;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.awaitility.Awaitility.await;
+
+import io.redislock.LockLostException;
+import io.redislock.LockNotAcquiredException;
+import io.redislock.LockUnavailableException;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.IntStream;
+import org.apache.kafka.clients.admin.Admin;
+import org.apache.kafka.clients.consumer.OffsetAndMetadata;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
+import org.springframework.boot.builder.SpringApplicationBuilder;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.kafka.core.KafkaTemplate;
+import org.springframework.kafka.listener.DefaultErrorHandler;
+import org.springframework.kafka.test.EmbeddedKafkaBroker;
+import org.springframework.kafka.test.EmbeddedKafkaKraftBroker;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
+import redis.embedded.RedisServer;
+import redis.embedded.ports.EphemeralPortProvider;
+
+/** The recipe with default options, on a real broker, beside another instance that keeps asking for the same lock. */
+@ExtendWith(OutputCaptureExtension.class)
+class AccountEventsTest {
+
+    private static final String TOPIC = "account-events";
+    private static final String KEY = "account:7";
+    private static final int EVENTS = 300;
+    private static final int OUTAGE_AT = 200;
+    private static final Duration OUTAGE = Duration.ofSeconds(10);
+    private static final Duration SHORT_HOLD = Duration.ofMillis(10);
+    private static final Duration PATIENCE = Duration.ofMinutes(3);
+
+    private final int redisPort = new EphemeralPortProvider().next();
+    private final RedisServer redis = RedisServer.builder().port(redisPort).setting("save \"\"").build();
+    private final EmbeddedKafkaBroker broker = new EmbeddedKafkaKraftBroker(1, 1, TOPIC);
+    private final Ledger ledger = new Ledger();
+    private final Set<Class<?>> retried = ConcurrentHashMap.newKeySet();
+    private final AtomicInteger rivalTurns = new AtomicInteger();
+    /** What the other instance does the next time that it holds the lock. */
+    private final AtomicReference<Mono<?>> rivalWork = new AtomicReference<>(Mono.delay(SHORT_HOLD));
+    private final Disposable.Composite competition = Disposables.composite();
+
+    @EnableAutoConfiguration
+    static class Shop {
+    }
+
+    @BeforeEach
+    void startServers() throws IOException {
+        redis.start();
+        broker.afterPropertiesSet();
+    }
+
+    @AfterEach
+    void stopServers() throws IOException {
+        competition.dispose();
+        redis.stop();
+        broker.destroy();
+    }
+
+    @Test
+    void everyRecordIsAppliedInOrderDespiteFailedWorkAndLostBusyAndUnavailableLocks(CapturedOutput log)
+            throws Exception {
+        try (var consumer = instance(true); var other = instance(false);
+                Admin admin = Admin.create(Map.of("bootstrap.servers", broker.getBrokersAsString()))) {
+            ReactiveRedisLocks rival = other.getBean(ReactiveRedisLocks.class);
+            consumer.getBean(DefaultErrorHandler.class)
+                    .setRetryListeners((record, failure, attempt) -> retried.add(failure.getCause().getClass()));
+            Sinks.Empty<Void> outageDue = Sinks.empty();
+            Sinks.Empty<Void> outageBegun = Sinks.empty();
+            ledger.before(50, Mono.error(new ClassCastException("a type that Spring does not retry by default")));
+            ledger.before(100, RedisLock.current().flatMap(lock -> rival.release(KEY, lock.value())).then(Mono.never()));
+            ledger.before(150, Mono.fromRunnable(() -> rivalWork.set(holdUntilTheRecipeGivesUp())));
+            ledger.before(OUTAGE_AT, Mono.fromRunnable(outageDue::tryEmitEmpty).then(outageBegun.asMono()));
+            compete(rival);
+            send(other);
+
+            outageDue.asMono().block(PATIENCE);
+            redis.stop();
+            outageBegun.tryEmitEmpty();
+            await().during(OUTAGE).atMost(PATIENCE).until(() -> ledger.firstApplied().size() <= OUTAGE_AT + 1);
+            await().atMost(PATIENCE).until(() -> retried.contains(LockUnavailableException.class));
+            assertThat(committed(admin)).isPositive().isLessThanOrEqualTo(ledger.firstApplied().size());
+            redis.start();
+            await().atMost(PATIENCE).until(() -> committed(admin) == EVENTS);
+            competition.dispose();
+        }
+
+        assertThat(ledger.firstApplied()).isEqualTo(IntStream.range(0, EVENTS).boxed().toList());
+        assertThat(retried).contains(ClassCastException.class, LockLostException.class, LockNotAcquiredException.class);
+        assertThat(rivalTurns).hasValueGreaterThan(10);
+        assertThat(log).doesNotContain("@Locked on");
+    }
+
+    private ConfigurableApplicationContext instance(boolean consuming) {
+        return new SpringApplicationBuilder(Shop.class, AccountEvents.class)
+                .initializers(context -> context.getBeanFactory().registerSingleton("ledger", ledger))
+                .properties("spring.main.banner-mode=off", "spring.data.redis.port=" + redisPort,
+                        "spring.kafka.bootstrap-servers=" + broker.getBrokersAsString(),
+                        "spring.kafka.consumer.auto-offset-reset=earliest",
+                        "spring.kafka.listener.auto-startup=" + consuming)
+                .run();
+    }
+
+    private void compete(ReactiveRedisLocks rival) {
+        competition.add(rival.withLock(KEY, lock -> rivalWork.getAndSet(Mono.delay(SHORT_HOLD)))
+                .doOnSuccess(result -> rivalTurns.incrementAndGet())
+                .onErrorComplete()
+                .then(Mono.delay(Duration.ofMillis(100)))
+                .repeat()
+                .subscribe());
+    }
+
+    private Mono<Long> holdUntilTheRecipeGivesUp() {
+        return Mono.delay(SHORT_HOLD).repeat().filter(tick -> retried.contains(LockNotAcquiredException.class)).next();
+    }
+
+    private static void send(ConfigurableApplicationContext producer) {
+        @SuppressWarnings("unchecked")
+        KafkaTemplate<String, String> kafka = producer.getBean(KafkaTemplate.class);
+        IntStream.range(0, EVENTS).forEach(event -> kafka.send(TOPIC, "7", Integer.toString(event)));
+        kafka.flush();
+    }
+
+    private static long committed(Admin admin) throws Exception {
+        return admin.listConsumerGroupOffsets("shop").partitionsToOffsetAndMetadata().get().values().stream()
+                .mapToLong(OffsetAndMetadata::offset).sum();
+    }
+}
