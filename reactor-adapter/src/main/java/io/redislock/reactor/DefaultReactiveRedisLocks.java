@@ -19,6 +19,7 @@ import io.redislock.reactor.internal.holding.Evictions;
 import io.redislock.reactor.internal.holding.HolderNotes;
 import io.redislock.reactor.internal.holding.Leases;
 import io.redislock.reactor.internal.holding.Signals;
+import io.redislock.reactor.internal.holding.UnfinishedWork;
 import io.redislock.reactor.internal.inspection.Inspection;
 import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
@@ -85,7 +86,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.lowLevel = new LowLevelOperations(store, time, closing, signals, leases, table,
                 new Evictions(store, serverOf, outages, table), defaults);
         Disposable threads = time.threads().retain();
-        this.closed = closing.close(settings.drainTimeout(), settings.closeTimeout(), table::dismiss)
+        this.closed = closing.close(settings.drainTimeout(), settings.closeTimeout(),
+                        () -> dismiss(settings.drainTimeout()))
                 .doOnTerminate(outages::close)
                 .then(Mono.defer(store::close))
                 .doOnTerminate(leases::close)
@@ -192,6 +194,16 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     @Override
     public Mono<Void> close() {
         return CallerSignals.publishedOn(null, new MonoSignalOn<>(closed, time.threads()));
+    }
+
+    /** Ends what the present phase of closing no longer allows. The last phase cancels the running work. */
+    private void dismiss(Duration drainTimeout) {
+        if (closing.isClosed()) {
+            UnfinishedWork unfinished = new UnfinishedWork();
+            table.inspect(unfinished::count, (first, callers) -> { });
+            unfinished.warn(drainTimeout);
+        }
+        table.dismiss();
     }
 
     /** Everything that may acquire a lock runs inside the {@link MonoDiscardOnCancel}. */

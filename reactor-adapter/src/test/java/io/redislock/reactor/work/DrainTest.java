@@ -2,9 +2,11 @@ package io.redislock.reactor.work;
 
 import io.redislock.LockLoss;
 import io.redislock.LockLostException;
+import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.LoggedLines;
 import io.redislock.reactor.support.VirtualLocks;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
@@ -19,6 +21,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 class DrainTest {
 
     private static final Duration DRAIN = Duration.ofMinutes(5);
+    private static final LockOptions FINISHING = LockOptions.defaults().finishOnCancel();
+    private static final String CUT_OFF = "Closing cancels work with finishOnCancel";
 
     private final VirtualLocks virtual = new VirtualLocks();
     private final ReactiveRedisLocks locks = virtual.configured(builder -> builder.drainTimeout(DRAIN));
@@ -74,6 +78,60 @@ class DrainTest {
                 .verifyErrorMatches(error -> ((LockLostException) error).reason() == LockLoss.CLOSED);
 
         assertThat(virtual.store.value("a")).isEmpty();
+    }
+
+    @Test
+    void workThatIsCutOffFailsWithAnErrorThatNamesTheDrainTimeout() {
+        StepVerifier.create(virtual.locks.withLock("a", FINISHING, a -> Mono.never()))
+                .then(virtual.locks.close()::subscribe)
+                .verifyErrorSatisfies(error -> assertThat(error).isInstanceOf(LockLostException.class)
+                        .hasMessageContainingAll("drain timeout", "drainTimeout", "redislock.drain-timeout"));
+    }
+
+    @Test
+    void closingWarnsOnceOfAllWorkThatWasMeantToFinish() {
+        try (LoggedLines log = new LoggedLines()) {
+            virtual.locks.withLock("a", FINISHING, a -> Mono.never()).subscribe().dispose();
+            RedisLock.usingWhen(virtual.locks.acquireOrFail("b", FINISHING), b -> Mono.never()).toFuture();
+            virtual.locks.withLock("c", c -> virtual.locks.withLock("c", FINISHING.reentrant(), again -> Mono.never()))
+                    .toFuture();
+
+            virtual.locks.close().subscribe();
+            virtual.locks.close().subscribe();
+
+            assertThat(log.with(CUT_OFF)).singleElement().asString()
+                    .contains("WARN", " and 2 more", "drain timeout of 0 ms", "redislock.drain-timeout");
+        }
+    }
+
+    @Test
+    void closingWarnsOnlyWhenTheDrainIsOver() {
+        try (LoggedLines log = new LoggedLines()) {
+            locks.withLock("quick", FINISHING, quick -> Mono.delay(Duration.ofMinutes(1))).toFuture();
+            locks.withLock("slow", FINISHING, slow -> Mono.never()).toFuture();
+            locks.close().subscribe();
+            assertThat(log.with(CUT_OFF)).isEmpty();
+
+            virtual.pass(DRAIN);
+
+            assertThat(log.with(CUT_OFF)).singleElement().asString()
+                    .contains("the lock \"slow\", because the drain timeout of 300000 ms");
+        }
+    }
+
+    @Test
+    void closingDoesNotWarnOfLeadersHandlesOrWorkThatMayBeCancelled() {
+        try (LoggedLines log = new LoggedLines()) {
+            virtual.locks.whileLeader("leader", FINISHING, term -> Mono.never()).subscribe();
+            RedisLock handle = virtual.locks.acquire("handle", FINISHING).block();
+            virtual.locks.withLock("read", read -> Mono.never()).toFuture();
+            assertThat(virtual.locks.holds()).hasSize(3);
+
+            virtual.locks.close().subscribe();
+
+            assertThat(handle.isAcquired()).isFalse();
+            assertThat(log.with(CUT_OFF)).isEmpty();
+        }
     }
 
     @Test

@@ -13,10 +13,13 @@ import io.redislock.spring.boot.internal.connection.AwaitTermination;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisServer;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.autoconfigure.task.TaskSchedulingAutoConfiguration;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.boot.test.util.TestPropertyValues;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Configuration;
@@ -52,6 +55,21 @@ class ShutdownTest {
                 .run(context -> assertThat(job.started).succeedsWithin(Await.PATIENCE));
 
         assertThat(job.outcome).succeedsWithin(Await.PATIENCE).isEqualTo(outcome);
+    }
+
+    @Test
+    @ExtendWith(OutputCaptureExtension.class)
+    void jobThatIsCutOffForWantOfADrainTimeoutIsReported(CapturedOutput log) {
+        Job job = new Job(Await.PATIENCE);
+        Contexts.on(RedisServer.shared()).withPropertyValues(prefix, "redislock.finish-on-cancel=true")
+                .withUserConfiguration(Scheduling.class).withBean(Job.class, () -> job)
+                .run(context -> assertThat(job.started).succeedsWithin(Await.PATIENCE));
+
+        assertThat(job.outcome).succeedsWithin(Await.PATIENCE).isEqualTo("cancel");
+        assertThat(Logged.all(log)).containsOnlyOnce(
+                "Closing cancels work with finishOnCancel under the lock \"job\", because the drain timeout of 0 ms");
+        Await.until("the job's error is logged",
+                () -> log.getAll().contains("the locks were closed and their drain timeout was over"));
     }
 
     @Test

@@ -59,6 +59,11 @@ public final class ReentrantHolders extends Closing.Pending {
         return anyOpen(Holder::isRunning);
     }
 
+    /** See {@link WorkScope#isMeantToFinish}. */
+    boolean isWorkMeantToFinish() {
+        return open().stream().map(holder -> holder.work).anyMatch(work -> work != null && work.isMeantToFinish());
+    }
+
     /** What runs for the open holders and will signal its end. */
     public List<Activity> activities() {
         return open().stream().map(holder -> holder.work).filter(Objects::nonNull)

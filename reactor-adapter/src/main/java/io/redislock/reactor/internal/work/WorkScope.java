@@ -85,6 +85,7 @@ public final class WorkScope extends RevocableWork {
 
     private volatile @Nullable WorkScope outer;
     private volatile boolean term;
+    private volatile boolean finishOnCancel;
     /** These three are set before the lock is asked for, so every thread that gets the outcome sees them. */
     private Engine engine = UNSERVED;
     private boolean nested;
@@ -179,6 +180,17 @@ public final class WorkScope extends RevocableWork {
         running = 1;
         onEnd = release;
         lock = acquired;
+    }
+
+    /** The work ignores its caller's cancel, so it keeps the enclosing locks until it has ended. */
+    void markFinishOnCancel() {
+        finishOnCancel = true;
+        holdEnclosing();
+    }
+
+    /** Whether the work is running and was asked to finish on cancel. A term never finishes by itself. */
+    public boolean isMeantToFinish() {
+        return finishOnCancel && !term && isRunning();
     }
 
     /** The work is about to be called. Separate from {@link #begin}, because it may send commands. */

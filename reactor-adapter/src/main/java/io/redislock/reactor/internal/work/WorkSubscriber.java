@@ -71,7 +71,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
             wanted = !cancelled;
             scope.begin(guard, this::release);
             if (finishOnCancel) {
-                scope.holdEnclosing(); // under the monitor: the next cancel is ignored, yet would release them
+                scope.markFinishOnCancel(); // under the monitor: the next cancel would release the enclosing locks
             }
         }
         if (!wanted) {
