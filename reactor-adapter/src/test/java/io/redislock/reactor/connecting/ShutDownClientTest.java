@@ -2,15 +2,19 @@ package io.redislock.reactor.connecting;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
+import io.lettuce.core.cluster.RedisClusterClient;
 import io.lettuce.core.resource.ClientResources;
 import io.lettuce.core.resource.SocketAddressResolver;
+import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.FaultProxy;
+import io.redislock.testsupport.RedisCluster;
 import java.net.InetSocketAddress;
 import java.net.SocketAddress;
 import java.time.Duration;
+import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import org.junit.jupiter.api.Test;
@@ -25,6 +29,44 @@ class ShutDownClientTest {
 
     @RegisterExtension
     static final LocksFixture FIXTURE = LocksFixture.onTheSharedServer();
+
+    @Test
+    void clientWithItsOwnResourcesIsNamedAsTheCause() {
+        RedisClient client = RedisClient.create(FIXTURE.server().uri());
+
+        failsAsShutDown(FIXTURE.locks(client, builder -> builder), client::shutdown);
+    }
+
+    @Test
+    void clientWithSharedResourcesIsNamedAsTheCause() {
+        RedisClient client = RedisClient.create(FIXTURE.client().getResources(), FIXTURE.server().uri());
+
+        failsAsShutDown(FIXTURE.locks(client, builder -> builder), client::shutdown);
+    }
+
+    @Test
+    void clusterClientIsNamedAsTheCause() {
+        try (RedisCluster cluster = RedisCluster.start(1, 0)) {
+            RedisClusterClient client = RedisClusterClient.create(cluster.uris().get(0));
+            ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client).defaults(LocksFixture.PATIENT).build();
+
+            failsAsShutDown(locks, client::shutdown);
+
+            locks.close().onErrorComplete().block(Await.PATIENCE);
+        }
+    }
+
+    private static void failsAsShutDown(ReactiveRedisLocks locks, Runnable shutdown) {
+        String key = FIXTURE.freshKey();
+        assertThat(locks.query(key).block(Await.PATIENCE)).isNull();
+
+        shutdown.run();
+
+        for (Mono<?> call : List.of(locks.acquire(key), locks.query(key), locks.release(key, "any"))) {
+            assertThatThrownBy(() -> call.block(Await.PATIENCE)).isInstanceOf(LockUnavailableException.class)
+                    .hasMessageContaining("the Redis client was shut down");
+        }
+    }
 
     @Test
     void isNotConnectedAgain() {

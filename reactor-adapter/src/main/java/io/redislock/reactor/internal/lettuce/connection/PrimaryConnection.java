@@ -48,6 +48,7 @@ import reactor.core.publisher.Mono;
 public final class PrimaryConnection implements RedisConnectionStateListener {
 
     private static final String NO_CONNECTION = "there is no connection";
+    private static final String SHUT_DOWN = "the Redis client was shut down. Call close() before shutting it down";
 
     private static final Log LOG = Log.of(PrimaryConnection.class);
 
@@ -174,9 +175,24 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     /** Why a command is not sent, as a clause. */
     String obstacle() {
+        if (isClientShutDown()) {
+            return SHUT_DOWN;
+        }
         String reason = monitor.reason();
         return outbox().isBlocked() ? LoopWatch.BLOCKED : reason != null ? reason
                 : heldOff != null ? "Sentinel has just replaced the primary" : "the connection has a backlog of commands";
+    }
+
+    /** Why Lettuce has failed a command. After a shutdown, its own message names only the part that it met first. */
+    @Nullable String explain(Throwable failure) {
+        return isClientShutDown() ? SHUT_DOWN : failure.getMessage();
+    }
+
+    /** Nothing but the shutdown of its client closes the present connection while this is open. */
+    private boolean isClientShutDown() {
+        StatefulRedisConnection<String, String> present = connection();
+        return !closed && present != null
+                && (Endpoint.isClosed(present) || present.getResources().eventExecutorGroup().isShuttingDown());
     }
 
     // ---- what is seen of the server -------------------------------------------------------------------------------

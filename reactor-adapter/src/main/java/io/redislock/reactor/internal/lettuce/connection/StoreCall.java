@@ -242,7 +242,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             }
             boolean mayHaveRun = mayHaveRun(failed, null);
             String message = (mayHaveRun ? "No reply, and the command may have run: " : "The command was not sent: ")
-                    + failure.getMessage();
+                    + serverOf(failed).explain(failure);
             subscriber.onError(!timeout ? StoreFailure.of(message, failure, mayHaveRun)
                     : StoreFailure.timedOut(message, failure, mayHaveRun,
                             mayHaveRun ? Mono.empty() : aftermath().over.asMono(), aftermath().late.asMono()));
