@@ -15,7 +15,6 @@ import java.util.regex.Pattern;
 
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.composed.SeveralKeys;
 import io.redislock.reactor.internal.work.GuardedWork;
@@ -57,7 +56,7 @@ final class LockedMethod implements MethodInterceptor {
     private static final Pattern WITHOUT_UNIT = Pattern.compile("\\+?0*[1-9]\\d*");
 
     private final Method method;
-    private final Supplier<ReactiveRedisLocks> locks;
+    private final LocksLookup locks;
     private final UnaryOperator<String> placeholders;
     private final LockedWarnings warnings;
     private final boolean severalKeys;
@@ -74,11 +73,10 @@ final class LockedMethod implements MethodInterceptor {
      * @param placeholders resolves those in a text
      * @throws LocksNotStartedException when the method cannot be locked, or the annotation has a mistake
      */
-    LockedMethod(
-            LockedDeclaration declaration, Supplier<ReactiveRedisLocks> locks, UnaryOperator<String> placeholders) {
+    LockedMethod(LockedDeclaration declaration, LocksLookup locks, UnaryOperator<String> placeholders) {
         Locked locked = declaration.locked();
         this.method = declaration.method();
-        this.locks = kept(locks);
+        this.locks = locks;
         this.placeholders = placeholders;
         this.warnings = new LockedWarnings(method, locked);
         boolean skipIfBusy = locked.skipIfBusy();
@@ -233,27 +231,27 @@ final class LockedMethod implements MethodInterceptor {
     private Mono<Object> one(MethodInvocation call, Function<RedisLock, Mono<?>> work) {
         @Nullable Object[] arguments = call.getArguments();
         Function<ContextView, Predicate<Throwable>> skipped = skipping == null ? null : skipping.skipped();
-        return Mono.deferContextual(context -> {
+        return locks.before(Mono.deferContextual(context -> {
             Delegation delegation = Delegation.of(call, context);
             LockOptions chosen = delegation.applyTo(options.get());
             Mono<Object> result = severalKeys ? GuardedWork.one(acquireAll(arguments, chosen), chosen, work)
                     : locks.get().withLock(keys.get(0).of(arguments).get(0), chosen, work);
             result = returnsResponse ? result.doOnNext(response -> LateBody.check(response, warnings)) : result;
             return delegation.passOn(skipped == null ? result : result.onErrorComplete(skipped.apply(context)));
-        });
+        }));
     }
 
     private Flux<Object> many(MethodInvocation call, Function<RedisLock, Publisher<?>> work) {
         @Nullable Object[] arguments = call.getArguments();
         Function<ContextView, Predicate<Throwable>> skipped = skipping == null ? null : skipping.skipped();
-        return Flux.deferContextual(context -> {
+        return locks.before(Flux.deferContextual(context -> {
             Delegation delegation = Delegation.of(call, context);
             LockOptions chosen = delegation.applyTo(options.get());
             Flux<Object> result = severalKeys ? GuardedWork.many(acquireAll(arguments, chosen), chosen, work)
                     : locks.get().withLockMany(keys.get(0).of(arguments).get(0), chosen, work);
             result = returnsResponse ? result.doOnNext(response -> LateBody.check(response, warnings)) : result;
             return delegation.passOn(skipped == null ? result : result.onErrorComplete(skipped.apply(context)));
-        });
+        }));
     }
 
     /** A coroutine waits for the release of all keys, so it needs the lock that stands for them, not the map. */

@@ -11,11 +11,12 @@ import io.redislock.spring.boot.Locked;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.support.StaticMethodMatcherPointcutAdvisor;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
 
 /** Finds the methods with {@link Locked} when their bean is created, and puts the locks around them. */
-public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor {
+public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor implements SmartInitializingSingleton {
 
     public static final String BEAN_NAME = "lockedMethods";
 
@@ -23,18 +24,23 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor {
     private final Map<Class<?>, Map<Method, LockedMethod>> classes = new ConcurrentHashMap<>();
     /** Shared by subclasses, so that each warning is logged once. */
     private final Map<LockedDeclaration, LockedMethod> methods = new ConcurrentHashMap<>();
-    private final ObjectProvider<ReactiveRedisLocks> locks;
+    private final LocksLookup locks;
     private final Environment environment;
     private final BooleanSupplier on;
 
     /** @param on asked only once a class has a locked method */
     public LockedMethods(ObjectProvider<ReactiveRedisLocks> locks, Environment environment, BooleanSupplier on) {
         this.on = on;
-        this.locks = locks;
+        this.locks = new LocksLookup(locks::getObject);
         this.environment = environment;
         setClassFilter(type -> !in(type).isEmpty());
         setAdvice(new LockedChains.Placeholder(this));
         setOrder(Ordered.LOWEST_PRECEDENCE - 1); // around transactions, which by default come last
+    }
+
+    @Override
+    public void afterSingletonsInstantiated() {
+        locks.started();
     }
 
     @Override
@@ -56,7 +62,7 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor {
         Map<Method, LockedDeclaration> declared = LockedDeclaration.in(type);
         if (!declared.isEmpty() && on.getAsBoolean()) {
             declared.forEach((method, declaration) -> found.put(method, methods.computeIfAbsent(declaration,
-                    added -> new LockedMethod(added, locks::getObject, environment::resolveRequiredPlaceholders))));
+                    added -> new LockedMethod(added, locks, environment::resolveRequiredPlaceholders))));
         }
         classes.put(type, found);
         return found;
