@@ -18,6 +18,7 @@ import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.factory.InitializingBean;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanDefinition;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.context.properties.ConfigurationPropertiesBindHandlerAdvisor;
@@ -88,11 +89,11 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
     @Lazy(false)
     static class CommandTracing {
 
-        CommandTracing(ObjectProvider<CommandObservations> observations,
+        CommandTracing(ObjectProvider<CommandObservations> observations, ConfigurableListableBeanFactory beans,
                 ObjectProvider<LettuceConnectionFactory> factory, ObjectProvider<ClientResources> resources) {
             // Beside another Redis client there is no such factory, and the locks use the bean.
-            observations.ifAvailable(commands -> commands.warnIfIneffective(() -> Optional
-                    .ofNullable(factory.getIfUnique())
+            observations.ifAvailable(commands -> commands.warnIfIneffective(() -> QualifiedFactory.in(beans)
+                    .or(() -> Optional.ofNullable(factory.getIfUnique()))
                     .map(LettuceConnectionFactory::getClientResources).orElseGet(resources::getIfUnique)));
         }
     }

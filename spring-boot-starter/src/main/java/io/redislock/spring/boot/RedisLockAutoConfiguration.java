@@ -18,13 +18,18 @@ import io.redislock.spring.boot.internal.connection.AwaitTermination;
 import io.redislock.spring.boot.internal.connection.CommandObservations;
 import io.redislock.spring.boot.internal.connection.LettuceSource;
 import io.redislock.spring.boot.internal.connection.LocksConnection;
+import io.redislock.spring.boot.internal.connection.LocksLifecycle;
 import io.redislock.spring.boot.internal.connection.OwnLettuce;
 import io.redislock.spring.boot.internal.connection.ReplicasCheck;
 import io.redislock.spring.boot.internal.connection.SpringRedisLocks;
+import io.redislock.spring.boot.internal.connection.StopOrder;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.config.BeanDefinition;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.LazyInitializationExcludeFilter;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
+import org.springframework.boot.autoconfigure.condition.AnyNestedCondition;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnSingleCandidate;
@@ -36,18 +41,19 @@ import org.springframework.context.annotation.Conditional;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
 import org.springframework.context.annotation.ImportRuntimeHints;
+import org.springframework.context.annotation.Role;
 import org.springframework.context.support.GenericApplicationContext;
 import org.springframework.core.env.Environment;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 
 /**
- * Makes a {@link ReactiveRedisLocks} bean on the Redis that the application is connected to, unless there is such a
- * bean already.
+ * Makes a {@link ReactiveRedisLocks} bean, unless there is one already. The locks are on the Redis of the
+ * {@link RedisLockConnectionFactory}, or else on the one that the application is connected to.
  *
  * <p>The application's {@link LockListener} beans get the events of the locks, in their order. So does Micrometer where
  * there is a meter registry. Where there is an observation registry, waiting and holding are observed. The locks are
- * closed with the context.
+ * closed with the context, before any Redis connection factory stops.
  */
 @AutoConfiguration(afterName = {
     "org.springframework.boot.data.redis.autoconfigure.DataRedisAutoConfiguration", // since Boot 4
@@ -61,31 +67,6 @@ import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactor
 @Import(LockedAutoConfiguration.class) // for a test that imports this class alone
 @ImportRuntimeHints(LettuceSource.Hints.class)
 public class RedisLockAutoConfiguration {
-
-    @Bean
-    @ConditionalOnMissingBean
-    @ConditionalOnSingleCandidate(RedisConnectionFactory.class)
-    ReactiveRedisLocks reactiveRedisLocks(RedisConnectionFactory connectionFactory, RedisLockProperties properties,
-            ObjectProvider<LockListener> lockListeners, ObjectProvider<ObservationRegistry> observations,
-            GenericApplicationContext application) {
-        LettuceSource redis = new LettuceSource(connectionFactory instanceof LettuceConnectionFactory lettuce
-                ? lettuce : OwnLettuce.connectionFactory(application));
-        List<LockListener> listeners = lockListeners.orderedStream().toList();
-        String defaultName = InstanceName.of(application.getEnvironment().getProperty("spring.application.name"));
-        LocksConnection connection = new LocksConnection(redis, () -> {
-            ReactiveRedisLocks.Builder builder = redis.builder().instanceName(defaultName);
-            builder.drainTimeout(AwaitTermination.period(application.getEnvironment())); // unless the property is set
-            properties.applyTo(builder);
-            listeners.forEach(builder::listener);
-            return builder;
-        }, locks -> observed(locks, observations.getIfUnique()), properties.failFast());
-        return new SpringRedisLocks(connection, redis.phase(), Objects.requireNonNullElse(properties.keyPrefix(), ""),
-                properties.lockOptions(), listeners);
-    }
-
-    private static ReactiveRedisLocks observed(ReactiveRedisLocks locks, @Nullable ObservationRegistry registry) {
-        return registry == null ? locks : new ObservedLocks(locks, registry);
-    }
 
     @Bean
     static CommandObservations redisLockCommandObservations(RedisLockProperties properties) {
@@ -111,6 +92,71 @@ public class RedisLockAutoConfiguration {
     @Bean
     static LazyInitializationExcludeFilter redisLockLazyInitializationExcludeFilter() {
         return LazyInitializationExcludeFilter.forBeanTypes(ReactiveRedisLocks.class);
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnMissingBean(ReactiveRedisLocks.class)
+    @Conditional(OnConnectionFactory.class)
+    static class Locks {
+
+        private static final String BEAN_NAME = "reactiveRedisLocks";
+
+        @Bean(BEAN_NAME)
+        ReactiveRedisLocks reactiveRedisLocks(ObjectProvider<RedisConnectionFactory> connectionFactory,
+                RedisLockProperties properties, ObjectProvider<LockListener> lockListeners,
+                ObjectProvider<ObservationRegistry> observations, LocksLifecycle lifecycle,
+                GenericApplicationContext application) {
+            LettuceSource redis = QualifiedFactory.in(application.getBeanFactory()).map(LettuceSource::ofLocksAlone)
+                    .orElseGet(() -> LettuceSource.ofApplication(
+                            connectionFactory.getObject() instanceof LettuceConnectionFactory lettuce
+                                    ? lettuce : OwnLettuce.connectionFactory(application)));
+            List<LockListener> listeners = lockListeners.orderedStream().toList();
+            Environment environment = application.getEnvironment();
+            String defaultName = InstanceName.of(environment.getProperty("spring.application.name"));
+            LocksConnection connection = new LocksConnection(redis, () -> {
+                ReactiveRedisLocks.Builder builder = redis.builder().instanceName(defaultName);
+                builder.drainTimeout(AwaitTermination.period(environment)); // unless the property is set
+                properties.applyTo(builder);
+                listeners.forEach(builder::listener);
+                return builder;
+            }, locks -> observed(locks, observations.getIfUnique()), properties.failFast());
+            SpringRedisLocks bean = new SpringRedisLocks(connection, redis.phase(),
+                    Objects.requireNonNullElse(properties.keyPrefix(), ""), properties.lockOptions(), listeners);
+            lifecycle.manage(bean);
+            return bean;
+        }
+
+        private static ReactiveRedisLocks observed(ReactiveRedisLocks locks, @Nullable ObservationRegistry registry) {
+            return registry == null ? locks : new ObservedLocks(locks, registry);
+        }
+
+        @Bean(LocksLifecycle.BEAN_NAME)
+        @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+        static LocksLifecycle redisLockLifecycle() {
+            return new LocksLifecycle();
+        }
+
+        @Bean
+        @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
+        static StopOrder redisLockStopOrder(ConfigurableListableBeanFactory beans) {
+            return new StopOrder(beans, BEAN_NAME);
+        }
+    }
+
+    /** Matches if it is clear which connection factory the locks should use. */
+    static class OnConnectionFactory extends AnyNestedCondition {
+
+        OnConnectionFactory() {
+            super(ConfigurationPhase.REGISTER_BEAN);
+        }
+
+        @ConditionalOnSingleCandidate(RedisConnectionFactory.class)
+        static class SingleOrPrimary {
+        }
+
+        @Conditional(QualifiedFactory.Exists.class)
+        static class Qualified {
+        }
     }
 
     @Configuration(proxyBeanMethods = false)

@@ -26,8 +26,8 @@ import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactor
 import org.springframework.util.ReflectionUtils;
 
 /**
- * The Redis that the application is connected to: the client of Spring's connection factory. The locks derive theirs
- * from it, with its addresses, credentials, database and TLS, so nothing is configured twice.
+ * The Redis of the locks: the client of one of Spring's connection factories. The locks derive theirs from it, with its
+ * addresses, credentials, database and TLS, so nothing is configured twice.
  */
 public final class LettuceSource implements ClientSource {
 
@@ -35,11 +35,23 @@ public final class LettuceSource implements ClientSource {
     private static final String CONFIGURATION = "configuration";
 
     private final LettuceConnectionFactory factory;
+    private final String settings;
     /** Kept for threads that must not call the factory, whose proxy may wait for a refresh. */
     private volatile String address = "";
 
-    public LettuceSource(LettuceConnectionFactory factory) {
+    private LettuceSource(LettuceConnectionFactory factory, String settings) {
         this.factory = factory;
+        this.settings = settings;
+    }
+
+    /** The Redis that the rest of the application uses too. */
+    public static LettuceSource ofApplication(LettuceConnectionFactory factory) {
+        return new LettuceSource(factory, "spring.data.redis");
+    }
+
+    /** The Redis of the factory that has the locks' qualifier. */
+    public static LettuceSource ofLocksAlone(LettuceConnectionFactory factory) {
+        return new LettuceSource(factory, "the bean with @RedisLockConnectionFactory");
     }
 
     /**
@@ -80,6 +92,11 @@ public final class LettuceSource implements ClientSource {
     /** The address of the last client, for messages, without credentials. */
     String describe() {
         return address;
+    }
+
+    /** Where the address and the credentials are configured, for messages. */
+    String settings() {
+        return settings;
     }
 
     private String readAddress() {

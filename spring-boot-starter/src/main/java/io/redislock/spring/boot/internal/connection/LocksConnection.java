@@ -179,7 +179,7 @@ public final class LocksConnection {
         return new LocksNotStartedException(
                 "The locks of reactive-redis-lock could not connect to Redis at " + address() + ": "
                         + reason(unreachable) + ".",
-                "Start that Redis, or correct the address and the credentials in spring.data.redis. To let the "
+                "Start that Redis, or correct the address and the credentials in " + redis.settings() + ". To let the "
                         + "application start without Redis, with locks unavailable until it is reached, set "
                         + "redislock.fail-fast=false.", unreachable);
     }

@@ -30,13 +30,13 @@ import org.springframework.context.SmartLifecycle;
 import reactor.core.publisher.Mono;
 
 /**
- * The bean: locks that are connected and closed together with the application's Redis connection.
+ * The bean: locks that are connected and closed together with Spring's Redis connections.
  *
  * <p>It wraps the library's own object, because Spring can stop and start a context while its beans stay (when a test
  * context is paused, or around a checkpoint), and locks that were closed cannot be opened again.
  *
  * <p>When a context closes, it stops the factory, which shuts its client down, before it destroys any bean. So the
- * locks have a lifecycle too. They depend on the factory, and are therefore stopped before it.
+ * locks have a lifecycle too. {@link StopOrder} has it stopped before the factory's.
  *
  * <p>It connects when the bean is initialised, so that other beans can use locks in their own initialisation.
  */

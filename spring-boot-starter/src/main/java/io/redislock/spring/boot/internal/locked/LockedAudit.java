@@ -240,8 +240,8 @@ public final class LockedAudit implements SmartInstantiationAwareBeanPostProcess
         if (!hasLocksBean()) {
             refuseUnlessMock(name, sound.bean(), new Refusal(sound.method(), "there is no ReactiveRedisLocks bean",
                     "Add the dependency spring-boot-starter-data-redis-reactive and have one primary "
-                            + "RedisConnectionFactory, or define that bean yourself. To run without locks, set "
-                            + "redislock.enabled=false."));
+                            + "RedisConnectionFactory or one with @RedisLockConnectionFactory, or define that bean "
+                            + "yourself. To run without locks, set redislock.enabled=false."));
         }
     }
 
