@@ -2,6 +2,7 @@ package shop;
 
 import java.io.IOException;
 import java.time.Duration;
+import java.util.Optional;
 import org.springframework.data.redis.core.ReactiveStringRedisTemplate;
 import org.springframework.r2dbc.core.DatabaseClient;
 import org.springframework.stereotype.Component;
@@ -19,8 +20,10 @@ class Work implements OrderController.Payments, Products.Catalog, ReportCache.Re
 
     private final DatabaseClient database;
     private final ReactiveStringRedisTemplate redis;
+    private final Optional<SlowWork> slowWork;
 
-    Work(DatabaseClient database, ReactiveStringRedisTemplate redis) {
+    Work(DatabaseClient database, ReactiveStringRedisTemplate redis, Optional<SlowWork> slowWork) {
+        this.slowWork = slowWork;
         this.redis = redis;
         this.database = database;
     }
@@ -33,7 +36,7 @@ class Work implements OrderController.Payments, Products.Catalog, ReportCache.Re
 
     @Override
     public Mono<String> chargeAndSaveReceipt(String orderId) {
-        return Mono.delay(REQUEST).then(record("charge", orderId)).thenReturn("receipt " + orderId);
+        return pause("charge", REQUEST).then(record("charge", orderId)).thenReturn("receipt " + orderId);
     }
 
     @Override
@@ -78,7 +81,11 @@ class Work implements OrderController.Payments, Products.Catalog, ReportCache.Re
     }
 
     private Mono<Void> job(String name) {
-        return record(name, "start").then(Mono.delay(JOB)).then(record(name, "end"));
+        return record(name, "start").then(pause(name, JOB)).then(record(name, "end"));
+    }
+
+    private Mono<?> pause(String work, Duration usual) {
+        return slowWork.isPresent() ? slowWork.get().run(work) : Mono.delay(usual);
     }
 
     private Mono<Void> record(String kind, String subject) {

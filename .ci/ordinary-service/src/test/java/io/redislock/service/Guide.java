@@ -43,6 +43,12 @@ final class Guide {
         return new Guide(text);
     }
 
+    /** Adds the configuration of docs/separate-redis.md, with this address. */
+    Guide withLocksOn(String url) throws IOException {
+        String separate = Files.readString(Documentation.topFolder().resolve("docs/separate-redis.md"));
+        return new Guide(page + replace(separate, "redis://locks.internal:6379", url));
+    }
+
     /** The source of each class, by its name. */
     Map<String, String> classes() {
         Map<String, String> classes = new TreeMap<>();

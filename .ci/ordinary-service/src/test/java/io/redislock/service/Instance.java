@@ -7,6 +7,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.service.Run.Extra;
 import io.redislock.testsupport.Await;
 import java.io.IOException;
+import java.net.Socket;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -85,6 +86,14 @@ final class Instance {
         String response = send(method, path).join();
         assertThat(response).as("%s %s on %s", method, path, name).startsWith("200 ");
         return response.substring("200 ".length());
+    }
+
+    /** Sends a request without reading the response. Closing the socket is how a client gives up. */
+    Socket begin(String method, String path) throws IOException {
+        Socket socket = new Socket("127.0.0.1", Integer.parseInt(port));
+        socket.getOutputStream().write((method + " " + path + " HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n")
+                .getBytes(StandardCharsets.US_ASCII));
+        return socket;
     }
 
     /** Sends SIGTERM. {@link Process#destroy} would also close the standard input, at which the service halts. */

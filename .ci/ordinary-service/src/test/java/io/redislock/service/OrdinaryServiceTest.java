@@ -58,7 +58,7 @@ class OrdinaryServiceTest {
     }
 
     static Stream<Run> runs() {
-        return Run.chosen().stream().filter(run -> run != Run.MAINTENANCE);
+        return Run.chosen().stream().filter(run -> run != Run.MAINTENANCE && !run.has(Extra.SLOW_WORK));
     }
 
     static boolean isChosen() {

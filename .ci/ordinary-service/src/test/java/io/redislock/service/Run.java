@@ -18,7 +18,10 @@ enum Run {
     VIRTUAL_THREADS(Server.STANDALONE, Extra.VIRTUAL_THREADS),
     BOOT_3(Server.STANDALONE, Extra.BOOT_3, Extra.EVICTION),
     /** Has its own steps, in {@link MaintenanceTest}. */
-    MAINTENANCE(Server.SENTINEL);
+    MAINTENANCE(Server.SENTINEL),
+    /** These two have their own steps, in {@link DeploymentTest}. */
+    DEPLOYMENT(Server.STANDALONE, Extra.SLOW_WORK),
+    DEPLOYMENT_BOOT_3(Server.STANDALONE, Extra.SLOW_WORK, Extra.BOOT_3);
 
     /** What a team adds to the recipes. */
     enum Extra {
@@ -31,6 +34,8 @@ enum Run {
         EVICTION(null, "-Dshop.eviction=true"),
         REACTOR_TOOLS("reactor-tools-"),
         REFRESH("spring-cloud-", "-Dshop.refresh=true"),
+        /** Payments and jobs last until the locks drain. */
+        SLOW_WORK(null, "-Dshop.slow-work=true"),
         VIRTUAL_THREADS(null, "-Dspring.threads.virtual.enabled=true");
 
         /** How the names of the jars begin that the other runs lack. Null if there are none. */
