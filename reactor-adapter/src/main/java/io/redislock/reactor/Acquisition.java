@@ -13,6 +13,7 @@ import io.redislock.reactor.internal.waiting.Waiter;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.Engine;
 import io.redislock.reactor.internal.work.WorkScope;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
@@ -43,7 +44,8 @@ record Acquisition(Leases leases, Engine engine, Closing closing, LockTable tabl
             }
             Ownership around = Ownership.around(context);
             if (around != null) {
-                waiter.whenWaiting(() -> waits(around, several));
+                AtomicBoolean isNew = new AtomicBoolean(true);
+                waiter.whenWaiting(() -> waits(around, several, isNew.getAndSet(false)));
             }
             WorkScope enclosing = call.enclosing();
             if (enclosing == null) {
@@ -55,8 +57,8 @@ record Acquisition(Leases leases, Engine engine, Closing closing, LockTable tabl
         });
     }
 
-    private void waits(Ownership around, CallContext.@Nullable Part several) {
-        around.warnIfOwn(leases, waiter.key());
+    private void waits(Ownership around, CallContext.@Nullable Part several, boolean isNew) {
+        around.foundBusy(leases, waiter.key(), isNew, engine.time().nanoTime());
         if (several != null) {
             several.waits();
         }

@@ -21,6 +21,10 @@ import reactor.core.publisher.Mono;
  * {@code singleFlight}, are not forwarded. They keep their default bodies, which acquire through those two methods, so
  * that none bypasses an override. An override must pass the subscriber's context on, and must not drop an emitted lock.
  *
+ * <p><b>Finishing on cancel.</b> {@code withLock} and its like read {@link LockOptions#finishOnCancel()} from their
+ * caller's options, before they acquire, so adding it in those two methods has no effect on them. Set it in the
+ * caller's options, or override {@link #defaults()}.
+ *
  * <p><b>Keys.</b> A subclass that changes keys must do so in {@link #take}, {@link #release}, {@link #extend},
  * {@link #query}, {@link #inspect} and {@link #revoke} too.
  *

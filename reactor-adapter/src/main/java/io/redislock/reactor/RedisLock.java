@@ -68,21 +68,25 @@ public interface RedisLock {
      *
      * <p>Emits the work's value after the release. Completes empty when the work or the acquisition does. Fails with
      * the unchanged error of either, with {@link io.redislock.LockLostException} after a loss, and with
-     * {@link IllegalStateException} if the emitted lock was released already. Cancelling stops the acquisition or the
-     * work, and then releases. Work that has begun finishes instead if any of its locks was acquired with
-     * {@link LockOptions#finishOnCancel()}.
+     * {@link IllegalStateException} if the emitted lock was released already, or if the acquisition keeps asking for a
+     * lock that it has. Cancelling stops the acquisition or the work, and then releases. Work that has begun finishes
+     * instead if any of its locks was acquired with {@link LockOptions#finishOnCancel()}.
      *
      * <p><b>It owns every lock that {@code acquire} or {@code acquireOrFail} grants within the acquisition</b>, emitted
-     * or not, so {@code acquire(a).then(acquire(b))} holds both. Each is renewed according to its own
-     * {@link LockOptions#aroundWork()}, and is released when the work has ended or cannot begin any more. You may
-     * release one earlier. Losing any other that was granted before the work prevents or cancels the work. The work is
-     * guarded as under {@code withLock}, and {@link #current()} is the emitted lock.
+     * or not, so {@code acquireOrFail(a).then(acquireOrFail(b))} holds both. Use {@code acquireOrFail} there: a busy
+     * {@code acquire(a)} completes empty, and the work would run under {@code b} alone. Each lock is renewed according
+     * to its own {@link LockOptions#aroundWork()}, and is released when the work has ended or cannot begin any more.
+     * You may release one earlier. Losing any other that was granted before the work prevents or cancels the work. The
+     * work is guarded as under {@code withLock}, and {@link #current()} is the emitted lock.
      *
      * <ul>
      * <li>Steps within the acquisition are not guarded, so writes belong in the work. A minimum hold applies only if
      *     the work begins.
-     * <li>A second acquisition of an owned key waits like any other. If a step after the grant can fail and be retried,
-     *     it must release the lock first.
+     * <li>A second acquisition of an owned key waits like any other, and logs a warning. That happens when a retry
+     *     follows a {@code timeout} that has dropped the grant, or a later step that has failed. If a new acquisition
+     *     still finds the lock in its way one expiry after the first did, the call releases its locks and fails. So
+     *     limit the wait with {@link LockOptions#waitAtMost} instead of {@code timeout}, and if anything follows the
+     *     grant, retry outside this method.
      * <li>Ownership travels in the Reactor context. A cached or shared publisher within the acquisition would lose its
      *     lock when its first subscriber ends, so it must use {@code withLock}.
      * <li>It does not own the locks that are acquired by the work, or inside a scoped call such as {@code withLock} or

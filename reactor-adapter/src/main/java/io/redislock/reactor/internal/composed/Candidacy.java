@@ -71,9 +71,13 @@ public final class Candidacy {
             boolean repeated = endedByClosing.get();
             // Never finishOnCancel: endless work would lead for ever. The retry is outside, where it can drop no lock.
             return GuardedWork.<T>many(Mono.defer(() -> current[0].elected()), LockOptions.defaults(), work)
-                    .retryWhen(Retry.indefinitely()
-                            .filter(failure -> current[0].isLoss(failure) && !current[0].isClosed(failure))
-                            .doBeforeRetry(retry -> current[0] = current[0].next()))
+                    .retryWhen(Retry.from(failures -> failures.map(Retry.RetrySignal::failure).concatMap(failure -> {
+                        if (!current[0].isLoss(failure) || current[0].isClosed(failure)) {
+                            return Mono.error(failure).hide(); // a RetrySpec would throw a fatal one
+                        }
+                        current[0] = current[0].next();
+                        return Mono.just(true);
+                    }).onErrorStop()))
                     .onErrorResume(failure -> current[0].isClosed(failure), failure -> {
                         endedByClosing.set(true);
                         // Only an error ends a repeat().

@@ -45,12 +45,13 @@ public final class OwnedAcquisition extends Mono<OwnedLocks> {
     private static final class Owner extends Operators.DeferredSubscription implements CoreSubscriber<RedisLock> {
 
         private final CoreSubscriber<? super OwnedLocks> actual;
-        private final Ownership ownership = new Ownership(this::refused);
+        private final Ownership ownership;
         private final AtomicBoolean decided = new AtomicBoolean();
         private final Context context;
 
         Owner(CoreSubscriber<? super OwnedLocks> actual) {
             this.actual = actual;
+            this.ownership = new Ownership(actual.currentContext(), this::giveUp);
             this.context = ownership.in(actual.currentContext());
         }
 
@@ -97,11 +98,6 @@ public final class OwnedAcquisition extends Mono<OwnedLocks> {
             giveUp(Mono.never());
         }
 
-        private void refused(Mono<?> refusal) {
-            giveUp(refusal);
-            Ownership.refused(actual.currentContext(), refusal);
-        }
-
         private void giveUp(Mono<?> outcome) {
             if (decide()) {
                 try {
@@ -118,7 +114,7 @@ public final class OwnedAcquisition extends Mono<OwnedLocks> {
 
         /** The outcome follows the release, so that a retry of the whole call finds the keys free. */
         private void releaseAll(@Nullable RedisLock emitted, Mono<?> outcome) {
-            ownership.end(emitted).onErrorComplete().then(outcome)
+            ownership.end(emitted).onErrorComplete().then(outcome.hide()) // then() would throw a fatal error
                     .subscribe(null, actual::onError, actual::onComplete, actual.currentContext());
         }
 

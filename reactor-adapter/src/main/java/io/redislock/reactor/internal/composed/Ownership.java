@@ -8,6 +8,7 @@ import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.Grant;
 import io.redislock.reactor.internal.work.WorkEnd;
 import io.redislock.reactor.internal.work.WorkScope;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
@@ -35,23 +36,49 @@ import reactor.util.context.ContextView;
  *
  * <p>A grant can race with either step. One that comes after the work has begun guards nothing, and is released with
  * the others. One that comes after the end is released at once. The monitor decides, and no user code runs under it.
+ *
+ * <p><b>A lock in its own way.</b> A retry around a grant that was dropped, or whose next step has failed, waits for a
+ * lock that is held and renewed here, and an endless retry would keep the key from all processes. The lock cannot
+ * simply be freed: a retry looks the same as a parallel branch, whose sibling still needs it. So the first acquisition
+ * that finds it in the way only warns. If a new one finds it there a whole expiry later, when a leaked lock would have
+ * run out, the call gives up. No timer decides this, because a single probe or a branch that waits may be right.
  */
 public final class Ownership {
 
     private static final Log LOG = Log.of(RedisLock.class);
 
-    /** @param finishOnCancel that of the call, since a reentrant grant has the options of the lease that it joined */
-    private record Owned(Grant grant, RedisLock handle, boolean finishOnCancel) {
+    private static final String REMEDIES = "Limit the wait with waitAtMost instead of timeout(), which can drop a "
+            + "grant. If anything follows the grant, retry outside RedisLock.usingWhen";
+
+    private static final class Owned {
+
+        final Grant grant;
+        final RedisLock handle;
+        /** That of the call, since a reentrant grant has the options of the lease that it joined. */
+        final boolean finishOnCancel;
+        /** When an acquisition first found it in its way. Guarded by the ownership's monitor. */
+        @Nullable Long inTheWayNanos;
+
+        Owned(Grant grant, RedisLock handle, boolean finishOnCancel) {
+            this.grant = grant;
+            this.handle = handle;
+            this.finishOnCancel = finishOnCancel;
+        }
     }
 
+    private final ContextView outside;
     private final Consumer<Mono<?>> giveUp;
     private final List<Owned> owned = new ArrayList<>(1);
     private final List<Disposable> attachments = new ArrayList<>();
     private boolean ended;
     private boolean warned;
 
-    /** @param giveUp does what {@link #refused} says */
-    Ownership(Consumer<Mono<?>> giveUp) {
+    /**
+     * @param outside the context of the call's subscriber
+     * @param giveUp unless the work has begun, stops the acquisition, releases all locks, and ends as its argument does
+     */
+    Ownership(ContextView outside, Consumer<Mono<?>> giveUp) {
+        this.outside = outside;
         this.giveUp = giveUp;
     }
 
@@ -96,28 +123,51 @@ public final class Ownership {
      * stops, releases the locks that the drain would wait for, and then ends as the refusal does, which is returned.
      */
     public static <T> Mono<T> refused(ContextView job, Mono<T> refusal) {
-        Ownership around = around(job);
-        if (around != null) {
-            around.giveUp.accept(refusal);
+        for (Ownership each = around(job); each != null; each = around(each.outside)) {
+            each.giveUp.accept(refusal);
         }
         return refusal;
     }
 
     /**
-     * A call has found this key busy. Warns if that is because of the locks owned here. They are not freed for it,
-     * because a retry looks the same as a parallel branch, whose sibling still needs its lock.
+     * An acquisition has found this key busy, perhaps because of a lock that is owned here or further out.
+     *
+     * @param isNew false if the same acquisition has found it busy before, and has waited since
      */
-    public void warnIfOwn(Object issuer, LockKey wanted) {
-        List<Grant> same = snapshot().stream().map(Owned::grant)
-                .filter(grant -> grant.issuer() == issuer && grant.lockKey().equals(wanted) && grant.isAcquired())
-                .toList();
-        boolean excluded = same.stream().anyMatch(grant -> !grant.lockKey().sharing().isShared()
-                || !wanted.sharing().isShared() || same.size() == wanted.sharing().limit());
-        if (excluded && isFirstWarning()) {
-            LOG.warn("A call for the lock {} waits for itself: the same RedisLock.usingWhen has acquired that lock "
-                    + "already. If a step after the grant is retried, release the lock before the retry, or move the "
-                    + "step into the work", WireText.shown(wanted.name()));
+    public void foundBusy(Object issuer, LockKey wanted, boolean isNew, long nowNanos) {
+        for (Ownership each = this; each != null; each = around(each.outside)) {
+            Owned blocking = each.inTheWayOf(issuer, wanted);
+            if (blocking != null) {
+                each.waitsForItself(blocking, WireText.shown(wanted.name()), isNew, nowNanos);
+            }
         }
+    }
+
+    /** A permit is not in the way while other holders have some, because those may be released. */
+    private @Nullable Owned inTheWayOf(Object issuer, LockKey wanted) {
+        List<Owned> same = snapshot().stream().filter(each -> each.grant.issuer() == issuer
+                && each.grant.lockKey().equals(wanted) && each.grant.isAcquired()).toList();
+        return same.stream().filter(each -> !each.grant.lockKey().sharing().isShared()
+                || !wanted.sharing().isShared() || same.size() == wanted.sharing().limit()).findFirst().orElse(null);
+    }
+
+    private void waitsForItself(Owned blocking, String key, boolean isNew, long nowNanos) {
+        Duration inTheWay = timeInTheWay(blocking, nowNanos);
+        if (isNew && inTheWay.compareTo(blocking.grant.options().expiry()) >= 0) {
+            giveUp.accept(Mono.error(() -> new IllegalStateException("RedisLock.usingWhen has given up and released "
+                    + "its locks: for " + inTheWay.toMillis() + " ms, its first argument has kept asking for the lock "
+                    + key + ", which it had acquired already. " + REMEDIES)));
+        } else if (isFirstWarning()) {
+            LOG.warn("A call for the lock {} waits for itself: the same RedisLock.usingWhen has acquired that lock "
+                    + "already. " + REMEDIES, key);
+        }
+    }
+
+    private synchronized Duration timeInTheWay(Owned blocking, long nowNanos) {
+        if (blocking.inTheWayNanos == null) {
+            blocking.inTheWayNanos = nowNanos;
+        }
+        return Duration.ofNanos(nowNanos - blocking.inTheWayNanos);
     }
 
     private synchronized boolean isFirstWarning() {
@@ -138,8 +188,8 @@ public final class Ownership {
             if (!each.grant.isReleasedByHolder()) {
                 work.add(each.grant, null);
                 finishOnCancel |= each.finishOnCancel;
-                if (each.handle() != emitted) {
-                    others.add(each.handle());
+                if (each.handle != emitted) {
+                    others.add(each.handle);
                 }
             }
         }
@@ -148,7 +198,7 @@ public final class Ownership {
 
     /** Ends the ownership if this lock is all that it has, as it usually is. The caller must then release the lock. */
     synchronized boolean endIfOnly(RedisLock emitted) {
-        if (owned.size() != 1 || owned.get(0).handle() != emitted || !attachments.isEmpty()) {
+        if (owned.size() != 1 || owned.get(0).handle != emitted || !attachments.isEmpty()) {
             return false;
         }
         ended = true;
@@ -172,8 +222,8 @@ public final class Ownership {
                 if (!each.grant.isReleasedByHolder()) {
                     held.add(each.grant);
                 }
-                if (each.handle() != emitted) {
-                    others.add(each.handle());
+                if (each.handle != emitted) {
+                    others.add(each.handle);
                 }
             }
             attached = attachments.isEmpty() ? List.of() : List.copyOf(attachments);

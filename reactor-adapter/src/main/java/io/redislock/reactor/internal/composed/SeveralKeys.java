@@ -177,7 +177,8 @@ public final class SeveralKeys implements MonoDiscardOnCancel.Source<RedisLock> 
     private void giveUp(Mono<?> end, Steps steps) {
         settled = true;
         Mono<Void> release = dropFrom(0, steps);
-        steps.then(() -> release.then(end).subscribe(null, outcome::tryEmitError, outcome::tryEmitEmpty));
+        Mono<?> hidden = end.hide(); // then() would throw a fatal error
+        steps.then(() -> release.then(hidden).subscribe(null, outcome::tryEmitError, outcome::tryEmitEmpty));
     }
 
     private void giveBackFrom(int index, Steps steps) {
