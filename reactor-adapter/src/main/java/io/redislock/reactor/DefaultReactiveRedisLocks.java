@@ -25,7 +25,6 @@ import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.operator.MonoSignalOn;
 import io.redislock.reactor.internal.overload.Admission;
-import io.redislock.reactor.internal.overload.Windowed;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.Outages;
 import io.redislock.reactor.internal.time.Time;
@@ -70,8 +69,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.store = store;
         this.time = Time.of(clock);
         this.closing = new Closing(time);
-        Function<LockKey, Object> serverOf = key -> store instanceof Windowed servers ? servers.window(key) : store;
-        Outages outages = Outages.ofLocks(time, serverOf.compose(this::lockKey));
+        Outages outages = Outages.ofLocks(time, key -> store.serverOf(lockKey(key)));
         LockListener listener = new SafeListener(settings.listeners(), outages);
         Admission admission = new Admission(store, settings.maxPending(), listener, time);
         this.signals = new Signals(time, signalOn, listener, outages, closing, admission);
@@ -84,7 +82,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.defaults = settings.defaults();
         requireSupported(defaults);
         this.lowLevel = new LowLevelOperations(store, time, closing, signals, leases, table,
-                new Evictions(store, serverOf, outages, table), defaults);
+                new Evictions(store, outages, table), defaults);
         Disposable threads = time.threads().retain();
         this.closed = closing.close(settings.drainTimeout(), settings.closeTimeout(),
                         () -> dismiss(settings.drainTimeout()))

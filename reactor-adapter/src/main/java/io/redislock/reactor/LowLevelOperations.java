@@ -125,7 +125,7 @@ record LowLevelOperations(LockStore store, Time clock, Closing closing, Signals 
 
     /** Releases in the background a key that was certainly taken. */
     void releaseTaken(LockKey key, String value, Duration expiry, ContextView context) {
-        leases.releaseTaken(new OwnedKey(key, value, defaults, false), expiry, context);
+        leases.releaseInBackground(OwnedKey.chosen(key, value, defaults), expiry, context);
     }
 
     private static boolean taken(LockKey key, Answer<TakeReply> answer) {
@@ -179,7 +179,7 @@ record LowLevelOperations(LockStore store, Time clock, Closing closing, Signals 
     }
 
     private ReplicaWait replicaWait(LockKey key, String value, Duration within) {
-        return leases.replicaWait(new OwnedKey(key, value, defaults, false), within);
+        return leases.replicaWait(OwnedKey.chosen(key, value, defaults), within);
     }
 
     /** Goes ahead of acquisitions that wait for the window, because health checks are queries. */

@@ -171,7 +171,7 @@ final class Link {
             socket = new Socket();
             connectSubscriber();
             List.copyOf(unanswered).forEach(Command::write);
-            watcher.reconnected(key -> true);
+            watcher.mayHaveLostWrites(key -> true);
             watcher.mayHaveChanged(key -> true);
         }
     }

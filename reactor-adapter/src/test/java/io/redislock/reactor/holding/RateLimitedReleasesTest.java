@@ -15,6 +15,7 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.publisher.Mono;
 
@@ -54,7 +55,8 @@ class RateLimitedReleasesTest {
         allowTwoHundredASecond(periodMillis);
         calls(1_250, Duration.ofMillis(12));
         store.failOver();
-        calls(350, Duration.ofMillis(12)); // the first refusals show the limit, and leave clean-ups
+        calls(500, Duration.ofMillis(12)); // the first refusals show the limit, and leave clean-ups
+        assertThat(failures).as("less than two seconds' worth").isLessThan(2_000 / 12);
         failures = 0;
 
         calls(1_000, Duration.ofMillis(12));
@@ -62,18 +64,36 @@ class RateLimitedReleasesTest {
         assertThat(failures).isZero();
     }
 
+    /** The replay uses up what is left of one period of the limit. */
     @ParameterizedTest
-    @ValueSource(ints = {100, 1_000})
-    void reconnectsFailNoCallsThatUseMostOfTheLimit(int periodMillis) {
+    @CsvSource({"100, 12", "100, 25", "1000, 25", "1000, 50"})
+    void reconnectsNearTheLimitFailCallsForAboutASecond(int periodMillis, int gapMillis) {
         allowTwoHundredASecond(periodMillis);
-        calls(1_250, Duration.ofMillis(12));
+        Duration gap = Duration.ofMillis(gapMillis);
+        calls(15_000 / gapMillis, gap);
+        store.failOver();
+        calls(1_200 / gapMillis, gap);
+        failures = 0;
 
-        for (int reconnect = 0; reconnect < 5; reconnect++) {
-            store.reconnect();
-            calls(250, Duration.ofMillis(12));
+        for (int reconnect = 0; reconnect < 4; reconnect++) {
+            calls(3_000 / gapMillis, gap);
+            store.failOver();
         }
 
         assertThat(failures).isZero();
+    }
+
+    @Test
+    void replayOfAnIdleProcessStopsRunningIntoTheLimit() {
+        calls(5_000, Duration.ZERO);
+        allowTwoHundredASecond(1_000);
+        store.failOver();
+        virtual.pass(Duration.ofMillis(1_500));
+        int before = store.commands();
+
+        virtual.pass(Duration.ofSeconds(10));
+
+        assertThat(store.commands() - before).isEqualTo(10);
     }
 
     @Test

@@ -8,6 +8,8 @@ import io.redislock.reactor.support.EventLog;
 import io.redislock.reactor.support.FaultyLockStore.Fault;
 import io.redislock.reactor.support.FaultyLockStore;
 import io.redislock.reactor.support.VirtualLocks;
+import io.redislock.testsupport.Await;
+import java.lang.ref.WeakReference;
 import java.time.Duration;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
@@ -139,7 +141,7 @@ class ReleaseReplayTest {
         IntStream.range(0, 1_000).forEach(call -> release("key:" + call % 10, OPTIONS));
         store.put("key:0", lost, MINUTE);
 
-        store.reconnect();
+        store.failOver();
         virtual.pass(SECOND);
 
         assertThat(store.value("key:0")).isEmpty();
@@ -148,93 +150,157 @@ class ReleaseReplayTest {
     }
 
     @Test
-    void lastFifteenSecondsAreReadSlowlyHoweverOftenThatIsAskedFor() {
+    void lastFifteenSecondsAreReadAtOnePaceHoweverOftenThatIsAskedFor() {
         for (int call = 0; call < 300; call++) {
             virtual.pass(Duration.ofMillis(100));
             release("key:" + call, OPTIONS);
         }
-        store.reconnect();
-        store.reconnect();
+        store.failOver();
+        store.failOver();
         int atOnce = store.queries();
 
-        virtual.pass(SECOND);
-        assertThat(store.queries() - atOnce).isEqualTo(10);
+        virtual.pass(Duration.ofMillis(50));
+        assertThat(store.queries() - atOnce).isEqualTo(5 * 16);
         virtual.pass(MINUTE);
-        assertThat(store.queries() - atOnce).isEqualTo(150);
+        assertThat(store.queries() - atOnce).isEqualTo(151 - 16);
     }
 
-    @ParameterizedTest
-    @ValueSource(booleans = {true, false})
-    void knownFailoverOrALostReleaseSpeedsUpTheReplay(boolean known) {
+    @Test
+    void lostReleaseIsFoundBehindManyKeysThatAreFree() {
         store.put("first", release("first", OPTIONS), MINUTE);
-        IntStream.range(0, 100).forEach(call -> release("key:" + call, OPTIONS));
-        if (known) {
-            store.failOver();
-        } else {
-            store.put("last", release("last", OPTIONS), MINUTE);
-        }
+        releaseOthers(1_500);
 
-        store.reconnect();
-        virtual.pass(SECOND);
+        replayedWithin(SECOND);
 
         assertThat(store.value("first")).isEmpty();
     }
 
+    /** The first successor lacks the lock. The second is a replica of the first primary, and has it. */
     @Test
-    void valueThatIsReusedAfterItsReleaseHasAgedOutIsSparedByARunningReplay() {
-        String value = release("key", OPTIONS);
-        ageOutDuringAReplay(200, OPTIONS);
-
-        assertThat(virtual.locks.take("key", value, HOUR).block()).isTrue();
-        virtual.pass(MINUTE);
-
-        assertThat(store.value("key")).contains(value);
-    }
-
-    @ParameterizedTest(name = "value reused: {0}")
-    @ValueSource(booleans = {false, true})
-    void secondReplayTakesOverTheReleasesThatHaveAgedOutSinceTheFirst(boolean reused) {
-        String value = release("key", OPTIONS);
+    void releaseThatFoundNoKeyIsReplayedOnTheNextSuccessor() {
+        RedisLock lock = virtual.locks.acquireOrFail("key", OPTIONS).block();
+        String value = store.value("key").orElseThrow();
+        store.put("key", "another", MINUTE);
+        assertThat(lock.release().block()).isFalse();
         store.put("key", value, MINUTE);
-        ageOutDuringAReplay(200, OPTIONS);
 
-        store.reconnect();
-        if (reused) {
-            virtual.locks.extend("key", value, HOUR).block();
-        }
-        virtual.pass(SECOND.multipliedBy(5));
+        replayedWithin(SECOND);
 
-        assertThat(store.value("key").isPresent()).isEqualTo(reused);
+        assertThat(store.value("key")).isEmpty();
     }
 
     @Test
-    void replayThatOutlastsAllListedReleasesStillSparesAReusedValue() {
-        String value = release("key", OPTIONS);
-        ageOutDuringAReplay(400, OPTIONS.expiry(SECOND));
-        virtual.pass(SECOND.multipliedBy(16));
-        store.reconnect();
-
-        assertThat(virtual.locks.take("key", value, HOUR).block()).isTrue();
+    void idleProcessStopsReplayingFifteenSecondsAfterTheFirstCheck() {
+        IntStream.range(0, 50).forEach(call -> release("key:" + call, OPTIONS.expiry(HOUR)));
         virtual.pass(MINUTE);
 
+        assertThat(replayedWithin(SECOND.multipliedBy(14))).isEqualTo(50);
+        assertThat(replayedWithin(SECOND.multipliedBy(2))).isEqualTo(50);
+        assertThat(replayedWithin(SECOND)).isZero();
+    }
+
+    @Test
+    void checkThatFailsDoesNotAgeTheRelease() {
+        store.put("key", release("key", OPTIONS), MINUTE);
+        store.quota(() -> false);
+        replayedWithin(SECOND.multipliedBy(30));
+
+        store.quota(() -> true);
+        virtual.pass(SECOND);
+
+        assertThat(store.value("key")).isEmpty();
+    }
+
+    @ParameterizedTest(name = "closed: {0}")
+    @ValueSource(booleans = {false, true})
+    void releaseIsNotKeptBeyondItsExpiryOrTheClose(boolean closed) {
+        WeakReference<String> remembered = new WeakReference<>(release("key", OPTIONS));
+
+        if (closed) {
+            virtual.locks.close().block();
+        } else {
+            virtual.pass(MINUTE.plusSeconds(5));
+        }
+
+        Await.until("its owner value is collected", () -> {
+            System.gc();
+            return remembered.get() == null;
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"before the release", "after the release", "while the key is read"})
+    void releaseIsNotReplayedOnceTheApplicationHasReadItsValue(String when) {
+        RedisLock lock = virtual.locks.acquireOrFail("key", OPTIONS).block();
+        String value = when.startsWith("before") ? lock.value() : store.value("key").orElseThrow();
+        lock.release().block();
+        store.put("key", value, HOUR); // by another instance
+        if (when.startsWith("after")) {
+            lock.value();
+        }
+        store.latency(Duration.ofMillis(10));
+
+        replayedWithin(Duration.ofMillis(5));
+        if (when.startsWith("while")) {
+            lock.value();
+        }
+        virtual.pass(SECOND);
+
         assertThat(store.value("key")).contains(value);
+    }
+
+    @Test
+    void releaseThatIsPushedOutUncheckedIsLeftToExpire() {
+        store.put("key", release("key", OPTIONS), MINUTE);
+        store.quota(() -> false);
+        store.failOver();
+        store.quota(() -> true);
+        IntStream.range(100, 164).forEach(call -> release("k".repeat(32_665) + call, OPTIONS));
+
+        assertThat(replayedWithin(SECOND.multipliedBy(10))).isEqualTo(64);
+        assertThat(store.value("key")).isPresent();
     }
 
     /** The list has room for 64 of these keys. */
-    @ParameterizedTest(name = "known failovers: {0}")
-    @CsvSource({"true, 128", "false, 64"})
-    void releasesThatReplaysTakeOverFromEachOtherAreBounded(boolean known, int kept) {
+    @Test
+    void passesThatReplaceEachOtherShareOneBound() {
         for (int reconnect = 0; reconnect < 5; reconnect++) {
             String prefix = "k".repeat(32_664) + reconnect;
             IntStream.range(100, 164).forEach(call -> release(prefix + call, OPTIONS));
-            if (known) {
-                store.failOver();
-            } else {
-                store.reconnect();
-            }
+            store.failOver();
         }
 
-        assertThat(replayedWithin(SECOND.multipliedBy(10))).isEqualTo(kept);
+        assertThat(replayedWithin(SECOND.multipliedBy(10))).isEqualTo(64);
+    }
+
+    @ParameterizedTest(name = "for {0} ms")
+    @ValueSource(ints = {5, 4_500})
+    void errorRepliesPauseTheReplayAndThenItIsAsFastAsBefore(int millis) {
+        store.put("first", release("first", OPTIONS), MINUTE);
+        releaseOthers(500);
+        replayedWithin(Duration.ofMillis(25));
+        store.quota(() -> false);
+        virtual.pass(Duration.ofMillis(millis));
+        store.quota(() -> true);
+        int before = store.commands();
+
+        virtual.pass(Duration.ofMillis(500));
+        assertThat(store.commands()).isEqualTo(before);
+        virtual.pass(SECOND);
+        assertThat(store.value("first")).isEmpty();
+    }
+
+    @Test
+    void keyThatCannotBeReadHoldsUpNoOthersAndIsTriedAgain() {
+        store.put("first", release("first", OPTIONS), MINUTE);
+        releaseOthers(500);
+        store.put("last", release("last", OPTIONS), MINUTE);
+        store.faults(Fault.REFUSED);
+
+        replayedWithin(Duration.ofMillis(1_500));
+
+        assertThat(store.value("first")).isEmpty();
+        assertThat(store.value("last")).isEmpty();
     }
 
     @Test
@@ -253,9 +319,10 @@ class ReleaseReplayTest {
     @Test
     void releaseThatMayHaveRunTwiceIsReplayed() {
         RedisLock lock = virtual.locks.acquireOrFail("key", OPTIONS).block();
+        String value = store.value("key").orElseThrow();
         store.faults(Fault.RESENT);
         assertThat(lock.release().block()).isFalse();
-        store.put("key", lock.value(), MINUTE);
+        store.put("key", value, MINUTE);
 
         replayedWithin(SECOND);
 
@@ -287,21 +354,16 @@ class ReleaseReplayTest {
         assertThat(store.queries()).isEqualTo(remembered);
     }
 
-    /** Starts a replay that has this many keys to check first. Other releases then push all of them off the list. */
-    private void ageOutDuringAReplay(int keysAhead, LockOptions ofTheOthers) {
-        IntStream.range(0, keysAhead).forEach(call -> release("key:" + call, OPTIONS));
-        store.reconnect();
-        for (int second = 0; second < 17; second++) {
-            virtual.pass(SECOND);
-            release("other", ofTheOthers);
-        }
+    private void releaseOthers(int count) {
+        IntStream.range(0, count).forEach(call -> release("key:" + call, OPTIONS));
     }
 
-    /** Acquires and releases a lock, and returns its value. */
+    /** Acquires and releases a lock, and returns its value without asking the handle, which would end its replay. */
     private String release(String key, LockOptions options) {
         RedisLock lock = virtual.locks.acquireOrFail(key, options).block();
+        String value = store.value(key).orElseThrow();
         assertThat(lock.release().block()).isTrue();
-        return lock.value();
+        return value;
     }
 
     private int replayedWithin(Duration time) {

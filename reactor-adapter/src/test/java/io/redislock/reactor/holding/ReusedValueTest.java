@@ -11,7 +11,10 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 
-/** A caller keeps a key by the value of a lease whose release, or its replay, is still under way; in virtual time. */
+/**
+ * A caller keeps a key by the value of a lease whose release, or its replay, is still under way; in virtual time. It
+ * has the value from the server, as {@code query} would give it, and not from the handle.
+ */
 class ReusedValueTest {
 
     private static final Duration MOMENT = Duration.ofMillis(1);
@@ -28,13 +31,14 @@ class ReusedValueTest {
     @Test
     void refusedReplayIsNotTriedAgain() {
         RedisLock lock = virtual.locks.acquireOrFail("key").block();
+        String value = store.value("key").orElseThrow();
         lock.release().block();
         store.quota(() -> false);
         store.failOver();
         virtual.pass(MOMENT);
         store.quota(() -> true);
 
-        assertKeyIsKeptBy(virtual.locks.take("key", lock.value(), HOUR));
+        assertKeyIsKeptBy(virtual.locks.take("key", value, HOUR));
     }
 
     /** An acquisition that was sent twice is released twice. */
@@ -42,32 +46,35 @@ class ReusedValueTest {
     void neitherOfTwoReleasesIsReplayed() {
         store.faults(FaultyLockStore.Fault.RESENT);
         RedisLock lock = virtual.locks.acquireOrFail("key").block();
+        String value = store.value("key").orElseThrow();
         lock.release().block();
-        store.put("key", lock.value(), HOUR); // the copy has run late
+        store.put("key", value, HOUR); // the copy has run late
         virtual.pass(Duration.ofSeconds(1));
 
-        assertKeyIsKeptBy(virtual.locks.take("key", lock.value(), HOUR));
+        assertKeyIsKeptBy(virtual.locks.take("key", value, HOUR));
     }
 
     @Test
     void releaseInFlightIsNotReplayed() {
         RedisLock lock = virtual.locks.acquireOrFail("key").block();
+        String value = store.value("key").orElseThrow();
         store.latency(MOMENT.multipliedBy(10));
         lock.release().subscribe();
 
-        assertKeyIsKeptBy(virtual.locks.take("key", lock.value(), HOUR));
+        assertKeyIsKeptBy(virtual.locks.take("key", value, HOUR));
     }
 
     @Test
     void replayInFlightIsNotReplayed() {
         RedisLock lock =
                 virtual.locks.acquireOrFail("key", LockOptions.defaults().holdAfter(Duration.ofSeconds(5))).block();
+        String value = store.value("key").orElseThrow();
         lock.release().block();
         store.latency(MOMENT.multipliedBy(10));
         store.failOver();
         virtual.pass(MOMENT);
 
-        assertKeyIsKeptBy(virtual.locks.extend("key", lock.value(), HOUR));
+        assertKeyIsKeptBy(virtual.locks.extend("key", value, HOUR));
     }
 
     private void assertKeyIsKeptBy(Mono<Boolean> call) {

@@ -68,14 +68,14 @@ public final class FaultyLockStore extends InMemoryLockStore {
         super.watch(to);
     }
 
-    /** Reports that the last writes may be lost. It is up to the test to undo them. */
-    public void failOver() {
-        Objects.requireNonNull(watcher).mayHaveLostWrites(key -> true);
+    @Override
+    public boolean hasFailovers() {
+        return true;
     }
 
-    /** Reports a new connection, which may or may not lead to the same server. */
-    public void reconnect() {
-        Objects.requireNonNull(watcher).reconnected(key -> true);
+    /** Reports that the last writes may be lost, as each reconnect does. It is up to the test to undo them. */
+    public void failOver() {
+        Objects.requireNonNull(watcher).mayHaveLostWrites(key -> true);
     }
 
     /** Asked for each command. One that it refuses gets an error that does not say whether it has run. */

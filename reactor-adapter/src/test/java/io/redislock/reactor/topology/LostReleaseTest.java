@@ -10,6 +10,7 @@ import io.lettuce.core.SetArgs;
 import io.lettuce.core.protocol.CommandType;
 import io.lettuce.core.protocol.ProtocolVersion;
 import io.redislock.LockOptions;
+import io.redislock.internal.protocol.StoredLock;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.LocksFixture;
@@ -24,6 +25,7 @@ import io.redislock.testsupport.ReplicatedRedis;
 import io.redislock.testsupport.Sentinels;
 import java.time.Duration;
 import java.util.List;
+import java.util.Set;
 import java.util.UUID;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -51,7 +53,10 @@ class LostReleaseTest {
         FaultProxy address = deployment.own(FaultProxy.to(redis.primary()));
         RedisClient client = deployment.own(RedisClient.create(address.uri()));
         client.setOptions(ClientOptions.builder().protocolVersion(protocol).build());
-        releaseUnreplicated(deployment.locks(ReactiveRedisLocks.builder(client)), redis.primary(), replica);
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client));
+        releaseUnreplicated(locks, redis.primary(), replica);
+        // The replica has neither these locks nor their releases, so nothing tells this failover from a reconnect.
+        Flux.range(0, 750).flatMap(call -> locks.withLock("later:" + call, HOUR, Mono::just)).blockLast(Await.PATIENCE);
 
         replica.promote();
         address.leadTo(replica);
@@ -79,13 +84,32 @@ class LostReleaseTest {
     }
 
     @Test
+    void keyThatAnotherInstanceHasTakenWithAHandlesValueStays() {
+        RedisServer server = deployment.own(EmbeddedRedis.start());
+        FaultProxy address = deployment.own(FaultProxy.to(server));
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(address.uri()));
+        String lost = locks.withLock(KEYS[0], HOUR, lock -> locks.query(KEYS[0])).block(Await.PATIENCE);
+        // The latest release is checked first.
+        RedisLock passedOn = locks.withLock("passed on", HOUR, Mono::just).block(Await.PATIENCE);
+        deployment.locks(RedisURI.create(server.uri())).take("passed on", passedOn.value(), HOUR.expiry())
+                .block(Await.PATIENCE);
+        deployment.at(server).set(KEYS[0], lost);
+
+        address.cut();
+        awaitReleases(server);
+
+        assertThat(deployment.at(server).get("passed on")).isEqualTo(passedOn.value());
+    }
+
+    @Test
     void keyThatNowHasAnotherTypeIsNotReadAgain() {
         RedisServer server = deployment.own(EmbeddedRedis.start());
         FaultProxy address = deployment.own(FaultProxy.to(server));
         ReactiveRedisLocks locks = deployment.locks(RedisURI.create(address.uri()));
         RedisLock lost = locks.acquireOrFail(KEYS[0], HOUR).block(Await.PATIENCE);
+        String value = deployment.at(server).get(KEYS[0]);
         lost.release().then(locks.acquireOrFail("foreign", HOUR)).flatMap(RedisLock::release).block(Await.PATIENCE);
-        deployment.at(server).set(KEYS[0], lost.value());
+        deployment.at(server).set(KEYS[0], value);
         deployment.at(server).hset("foreign", "holder", "another library");
 
         address.cut();
@@ -100,11 +124,12 @@ class LostReleaseTest {
         FaultProxy address = deployment.own(FaultProxy.to(server));
         ReactiveRedisLocks locks = deployment.locks(RedisURI.create(address.uri()));
         RedisLock lost = locks.acquireOrFail(KEYS[0], HOUR).block(Await.PATIENCE);
+        String value = deployment.at(server).get(KEYS[0]);
         lost.release().block(Await.PATIENCE);
         for (LockOptions kind : List.of(HOUR, HOUR.readLock(), HOUR.permits(2))) {
             locks.acquireOrFail("free:" + UUID.randomUUID(), kind).flatMap(RedisLock::release).block(Await.PATIENCE);
         }
-        deployment.at(server).set(KEYS[0], lost.value());
+        deployment.at(server).set(KEYS[0], value);
         long before = trackedKeys(server);
 
         address.cut();
@@ -143,7 +168,6 @@ class LostReleaseTest {
         assertReleasesFollow(redis.primary(), replica, sentinels::failover);
     }
 
-    /** At the pace for a mere reconnect, the later keys would take 75 seconds. */
     @Test
     @Tag("slow")
     void releasesFollowSentinelQuicklyAfterACrash() {
@@ -173,8 +197,9 @@ class LostReleaseTest {
 
         address.cut();
 
-        Await.until("the released permits are gone", () -> permits.subList(0, 2).stream()
-                .noneMatch(released -> deployment.at(server).get("pool").contains(released.value())));
+        String live = permits.get(2).value();
+        Await.until("the released permits are gone", () -> StoredLock.parse(deployment.at(server).get("pool"),
+                deployment.at(server).pttl("pool")).leases().keySet().equals(Set.of(live)));
         assertThat(permits.get(2).release().block(Await.PATIENCE)).isTrue();
     }
 

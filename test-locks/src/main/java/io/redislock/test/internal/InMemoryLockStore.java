@@ -45,6 +45,11 @@ public class InMemoryLockStore implements LockStore {
         this.session = new ModelSession(entries, () -> clock.nanoTime() - start);
     }
 
+    @Override
+    public boolean hasFailovers() {
+        return false;
+    }
+
     /** Whether no command can succeed, and that is known before one is sent. */
     public void unreachable(boolean known) {
         unreachable = known;

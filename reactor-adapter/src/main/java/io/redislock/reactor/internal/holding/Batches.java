@@ -89,12 +89,17 @@ final class Batches {
                 : store.acquire(key, tokens.get(0), expiry, fencing, timeout);
     }
 
-    Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout) {
+    /** Deletes the key or, if the time is positive, leaves it to expire then. */
+    Mono<Answer<OwnedReply>> releaseAfter(LockKey key, String value, Duration leaveFor, Duration timeout) {
+        return leaveFor.toMillis() > 0 ? extend(key, value, leaveFor, timeout) : release(key, value, timeout);
+    }
+
+    private Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout) {
         return !isBatched(key) ? store.release(key, value, timeout) : joining(key,
                 of(Operation.RELEASE, value, Duration.ZERO), timeout, true, () -> store.release(key, value, timeout));
     }
 
-    Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout) {
+    private Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout) {
         return !isBatched(key) ? store.extend(key, value, expiry, timeout) : joining(key,
                 of(Operation.EXTEND, value, expiry), timeout, true, () -> store.extend(key, value, expiry, timeout));
     }

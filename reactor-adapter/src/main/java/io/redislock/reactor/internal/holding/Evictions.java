@@ -12,7 +12,6 @@ import java.util.LinkedHashSet;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
@@ -41,23 +40,20 @@ public final class Evictions {
     private static final Log LOG = Log.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final LockStore store;
-    private final Function<LockKey, ?> serverOf;
     private final Outages outages;
     private final LeaseEvents events;
     /** Of the servers that have a deletion in flight. Guarded by this object's monitor, as are the backlogs. */
     private final Map<Object, Backlog> backlogs = new HashMap<>();
 
-    /** @param serverOf identifies the server that has a key now */
-    public Evictions(LockStore store, Function<LockKey, ?> serverOf, Outages outages, LeaseEvents events) {
+    public Evictions(LockStore store, Outages outages, LeaseEvents events) {
         this.store = store;
-        this.serverOf = serverOf;
         this.outages = outages;
         this.events = events;
     }
 
     /** Sends the deletion before it returns, unless it has to wait. Returns false if it is skipped. */
     public boolean add(LockKey key) {
-        Object server = serverOf.apply(key);
+        Object server = store.serverOf(key);
         synchronized (this) {
             Backlog backlog = backlogs.computeIfAbsent(server, idle -> new Backlog());
             if (backlog.inFlight == MOST_IN_FLIGHT) {

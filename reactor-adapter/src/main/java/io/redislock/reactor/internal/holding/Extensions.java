@@ -267,7 +267,7 @@ final class Extensions {
                     }
                     if (held.lease().state() == LockState.LOST) {
                         // The server has prolonged it in vain.
-                        releases.inBackground(Releases.Kind.CLEAN_UP, held.owned(), expiry, context);
+                        releases.inBackground(held.owned(), expiry, context);
                     }
                     return false;
                 }

@@ -154,8 +154,12 @@ public final class HeldLease extends OwnedLease {
         ownershipCheck().keyChanged();
     }
 
-    /** The owner value. A lease is not handed on once its holder has asked for it, and could release by it later. */
+    /**
+     * The owner value. A holder that has asked for it could release or take the key by it later, so the lease is then
+     * not handed on, and its release is not replayed.
+     */
     public String value() {
+        owned().valueKnown().set(true);
         if (shared != null && shownValue == null) {
             shared.valueShown();
         }

@@ -39,6 +39,7 @@ public final class Leases {
     final Releases releases;
     final HolderNotes notes;
     final SummedWarning unconfirmed;
+    private final Replay replay;
 
     /** @param fencingRetention how long the last fencing token of a key is kept, at least */
     public Leases(LockStore store, OwnerTokens tokens, Time clock, Closing closing, Signals signals,
@@ -54,7 +55,10 @@ public final class Leases {
         this.deadlines = new Deadlines(clock);
         this.expiries = new Deadlines(clock.forExpiries());
         this.batches = new Batches(store, deadlines);
-        this.releases = new Releases(store, batches, clock, closing, signals, events::releaseAnswered, events::changed);
+        RefusedReleases refused = new RefusedReleases(clock, closing);
+        this.replay = new Replay(store, batches, clock, closing, events::changed, refused);
+        this.releases = new Releases(store, batches, clock, closing, signals, events::releaseAnswered, events::changed,
+                refused, replay);
         this.unconfirmed = new SummedWarning(clock, LOG, "The release of the lock {} was not confirmed in time",
                 "The releases of {} more locks were not confirmed in time, the last being {}");
     }
@@ -74,17 +78,12 @@ public final class Leases {
 
     /** See {@link Releases#inBackground}. */
     public void releaseInBackground(OwnedKey owned, Duration keyLife, ContextView context) {
-        releases.inBackground(Releases.Kind.CLEAN_UP, owned, keyLife, context);
-    }
-
-    /** The same for a key that was taken with a value of the caller's choice. */
-    public void releaseTaken(OwnedKey owned, Duration keyLife, ContextView context) {
-        releases.inBackground(Releases.Kind.CHOSEN_VALUE, owned, keyLife, context);
+        releases.inBackground(owned, keyLife, context);
     }
 
     /** See {@link Replay}. */
-    public void replayReleases(Predicate<String> keysOnTheWire, boolean fast) {
-        releases.replay(keysOnTheWire, fast);
+    public void replayReleases(Predicate<String> keysOnTheWire) {
+        replay.start(keysOnTheWire);
     }
 
     /**
@@ -93,7 +92,7 @@ public final class Leases {
      */
     public void valueChosen(LockKey key, String value) {
         if (tokens.mayHaveMade(value)) {
-            releases.forget(key, value);
+            replay.forget(key, value);
         }
     }
 
@@ -106,6 +105,7 @@ public final class Leases {
     public void close() {
         deadlines.close();
         expiries.close();
+        replay.close();
         releases.close();
         unconfirmed.close();
     }

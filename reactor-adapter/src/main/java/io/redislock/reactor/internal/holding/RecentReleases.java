@@ -4,36 +4,42 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
 import java.util.HashMap;
-import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The last releases that one server has confirmed, to be replayed on its successor. Replication is asynchronous, so a
- * promoted replica can have a lock and lack its release. The key would then be busy until it expires:
- * <pre>
- *   old primary   A acquires ---- A releases, B acquires ---- B releases ---- is left
- *   replica       A acquires -- promoted ------------------------------------ the replay finds A, and releases it
- * </pre>
+ * The last releases that one server has answered, and how far their {@link Replay} has come.
  *
- * <p>A client cannot tell where replication ended, so the {@link Replay} needs every release of a key, not only the
- * last. Releases age only while the server answers, so that they outlast an outage. They are also kept after a replay,
- * which may have reached the old primary once more.
+ * <p>A client cannot tell where replication ended, so the list has every release of a key, not only the last. It also
+ * has those that found no key, because a later successor may still have that key. A release leaves the list:
+ * <ul>
+ *   <li>once the server has gone on answering for 15 seconds. Silence hardly counts, so it outlasts an outage;
+ *   <li>when newer ones fill 4 MB, even if it is still to be checked. Its key then expires;
+ *   <li>when its key has expired;
+ *   <li>15 seconds after it was first checked. That check may have reached the old primary once more, but a server that
+ *       keeps cutting an idle connection must not get the same replay for ever.
+ * </ul>
+ *
+ * <p>A pass marks releases as <i>due</i>, and a cursor moves over them from the latest to the oldest. It then starts
+ * over, for those whose check has failed. So a key that cannot be read holds up no others.
  */
 final class RecentReleases {
 
     /** Sentinel demotes a replaced primary after about ten seconds, and a process may use it until then. */
-    static final long WINDOW_NANOS = Duration.ofSeconds(15).toNanos();
+    private static final long WINDOW_NANOS = Duration.ofSeconds(15).toNanos();
     /** The most that a silence between two answers adds to the age of the releases. */
     private static final long SILENCE_NANOS = Duration.ofSeconds(1).toNanos();
     private static final int MOST_BYTES = 4 << 20;
     /** The objects of an entry, its key and its value, without the key's characters. */
     private static final int ENTRY_BYTES = 200;
+    private static final long BEFORE_THE_LATEST = Long.MAX_VALUE;
 
     /** Has neither the options nor the context of the call, which could keep the application's objects alive. */
     static final class Entry {
@@ -42,25 +48,28 @@ final class RecentReleases {
         final String value;
         /** From when the key may go. That is after the release if the key was left to expire. */
         final long freeNanos;
-        /** When the key has expired even without the release. */
-        final long expiredNanos;
-        /** The list's position when this was added. Guarded by the list's monitor. */
+        private final AtomicBoolean valueKnown;
+        /** This field and the following ones are guarded by the list's monitor. */
+        private long obsoleteNanos;
         private long position;
-        private volatile boolean forgotten;
+        private boolean due;
 
-        Entry(LockKey key, String value, long freeNanos, long expiredNanos) {
-            this.key = key;
-            this.value = value;
+        /** @param expiredNanos when the key has expired even without the release */
+        Entry(OwnedKey owned, long freeNanos, long expiredNanos) {
+            this.key = owned.key();
+            this.value = owned.value();
+            this.valueKnown = owned.valueKnown();
             this.freeNanos = freeNanos;
-            this.expiredNanos = expiredNanos;
+            this.obsoleteNanos = expiredNanos;
         }
 
-        private void forget() {
-            forgotten = true;
+        /** Whether the key may be a later holder's although it has this value. */
+        boolean mayBeReused() {
+            return valueKnown.get();
         }
 
-        boolean isObsolete(long now) {
-            return forgotten || now - expiredNanos >= 0;
+        private boolean isObsolete(long now) {
+            return mayBeReused() || now - obsoleteNanos >= 0;
         }
 
         private int bytes() {
@@ -68,112 +77,137 @@ final class RecentReleases {
         }
     }
 
+    /**
+     * Keys to be checked together.
+     *
+     * @param keys with their due releases
+     * @param end where the cursor goes after them
+     */
+    record Round(long pass, Map<LockKey, List<Entry>> keys, long end) {
+    }
+
     private final Time clock;
     /** The latest comes first. This field and the following ones are guarded by this object's monitor. */
     private final Deque<Entry> entries = new ArrayDeque<>();
     private int bytes;
-    /** For how many nanoseconds the server has been answering. */
+    /** For how many nanoseconds the server has been answering. No two entries have the same position. */
     private long position;
     private long lastAnswerNanos;
     /** Built at the first {@link #forget}, so that only applications that reuse owner values pay for it. */
     private @Nullable Map<String, Entry> byValue;
-    private @Nullable Replay replay;
+    /** Counts the passes, because an answer for an earlier one may come from the old primary. */
+    private long pass;
+    /** The next round takes releases before this position. */
+    private long cursor = BEFORE_THE_LATEST;
+    private boolean closed;
 
     RecentReleases(Time clock) {
         this.clock = clock;
         this.lastAnswerNanos = clock.nanoTime();
     }
 
-    /** The server has just confirmed this release. */
-    synchronized void add(Entry entry) {
+    /** The server has just answered this release. Returns false if the list is closed. */
+    synchronized boolean add(Entry entry) {
+        if (closed) {
+            return false;
+        }
         long now = clock.nanoTime();
-        position += Math.min(now - lastAnswerNanos, SILENCE_NANOS);
+        position += Math.max(1, Math.min(now - lastAnswerNanos, SILENCE_NANOS));
         lastAnswerNanos = now;
         entry.position = position;
         entries.addFirst(entry);
         bytes += entry.bytes();
         if (byValue != null) {
-            index(entry, byValue);
+            byValue.put(entry.value, entry);
         }
         while (bytes > MOST_BYTES || position - entries.getLast().position > WINDOW_NANOS) {
-            Entry oldest = entries.removeLast();
-            bytes -= oldest.bytes();
-            if (byValue != null) {
-                byValue.remove(oldest.value, oldest);
-            }
+            removed(entries.removeLast());
+        }
+        return true;
+    }
+
+    private void removed(Entry entry) {
+        bytes -= entry.bytes();
+        if (byValue != null) {
+            byValue.remove(entry.value, entry);
         }
     }
 
-    /** A lease can be released twice. The later entry then stands for both. */
-    private static void index(Entry entry, Map<String, Entry> byValue) {
-        Entry earlier = byValue.put(entry.value, entry);
-        if (earlier != null) {
-            earlier.forget();
-        }
-    }
-
+    /** A caller uses this owner value again. That also reaches a release whose key is being read. */
     synchronized void forget(LockKey key, String value) {
         if (byValue == null) {
             Map<String, Entry> all = new HashMap<>();
-            entries.descendingIterator().forEachRemaining(entry -> index(entry, all));
+            entries.forEach(entry -> all.putIfAbsent(entry.value, entry));
             byValue = all;
         }
         Entry released = byValue.get(value);
         if (released != null && released.key.equals(key)) {
-            released.forget();
-        }
-        if (replay != null) { // it can have entries that this list has dropped since
-            replay.dueFor(key).stream().filter(entry -> entry.value.equals(value)).forEach(Entry::forget);
+            released.valueKnown.set(true);
         }
     }
 
-    /** Whether nothing is left to replay, and the server has confirmed no release for a long time. */
-    synchronized boolean isObsolete() {
+    /** Removes the obsolete releases. If none is left, closes the list and returns true. */
+    synchronized boolean sweep() {
         long now = clock.nanoTime();
-        return now - lastAnswerNanos > WINDOW_NANOS && entries.stream().allMatch(entry -> entry.isObsolete(now))
-                && (replay == null || replay.due().isEmpty());
-    }
-
-    /** Replays the releases of these keys. It takes over from an unfinished replay, so their loads never add up. */
-    synchronized void replay(Predicate<String> keysOnTheWire, boolean fast, Replay.Target target) {
-        Predicate<Entry> affected = entry -> keysOnTheWire.test(entry.key.onTheWire());
-        if (entries.stream().noneMatch(affected)) {
-            return;
-        }
-        Replay earlier = replay;
-        List<Entry> due = entries.stream()
-                .filter(affected.or(entry -> earlier != null && !earlier.dueFor(entry.key).isEmpty())).toList();
-        if (!due.isEmpty()) { // slots can move between the two passes
-            Replay next = new Replay(clock, target, due, fast || earlier != null && earlier.isFast());
-            if (earlier != null) {
-                carryOverDropped(earlier, next);
-                earlier.stop();
-            }
-            replay = next;
-            next.start();
-        }
-    }
-
-    /**
-     * An unfinished replay can have releases that this list has dropped since. They are bounded, or a connection that
-     * keeps breaking would pile them up. A fast replay checks them within seconds, so it gets room of its own. A slow
-     * one has most likely nothing to find, and can take minutes, so it gets only the room that the list leaves.
-     */
-    private void carryOverDropped(Replay earlier, Replay next) {
-        Set<Entry> listed = new HashSet<>(entries);
-        long now = clock.nanoTime();
-        int room = next.isFast() ? MOST_BYTES : MOST_BYTES - bytes;
-        for (Entry entry : earlier.due()) {
-            if (!listed.contains(entry) && !entry.isObsolete(now) && entry.bytes() <= room) {
-                room -= entry.bytes();
-                next.append(entry);
+        for (int left = entries.size(); left > 0; left--) {
+            Entry oldest = entries.removeLast();
+            if (oldest.isObsolete(now)) {
+                removed(oldest);
+            } else {
+                entries.addFirst(oldest); // a full rotation keeps the order
             }
         }
+        closed = entries.isEmpty();
+        return closed;
     }
 
-    synchronized void stopReplay() {
-        if (replay != null) {
-            replay.stop();
+    /** Makes the releases of these keys due, beside those that still are. Returns false if there are none. */
+    synchronized boolean beginPass(Predicate<String> keysOnTheWire) {
+        List<Entry> affected = entries.stream().filter(entry -> keysOnTheWire.test(entry.key.onTheWire())).toList();
+        if (affected.isEmpty()) {
+            return false;
+        }
+        affected.forEach(entry -> entry.due = true);
+        pass++;
+        cursor = BEFORE_THE_LATEST;
+        return true;
+    }
+
+    /** The next keys at the cursor; none if the pass is over. */
+    synchronized Round nextRound(int mostKeys) {
+        Round next = roundBefore(cursor, mostKeys);
+        return next.keys.isEmpty() ? roundBefore(BEFORE_THE_LATEST, mostKeys) : next;
+    }
+
+    private Round roundBefore(long start, int mostKeys) {
+        long now = clock.nanoTime();
+        Map<LockKey, List<Entry>> keys = new LinkedHashMap<>();
+        long end = start;
+        for (Entry entry : entries) {
+            if (entry.due && entry.position < start && !entry.isObsolete(now)) {
+                List<Entry> ofKey = keys.get(entry.key);
+                if (ofKey != null) {
+                    ofKey.add(entry);
+                } else if (keys.size() < mostKeys) {
+                    keys.put(entry.key, new ArrayList<>(List.of(entry)));
+                    end = entry.position;
+                }
+            }
+        }
+        return new Round(pass, keys, end);
+    }
+
+    /** These releases of the round have taken effect. The cursor stays if no key of a round gets that far. */
+    synchronized void checked(Round round, List<Entry> releases) {
+        long endOfWindow = clock.nanoTime() + WINDOW_NANOS;
+        for (Entry release : releases) {
+            if (endOfWindow - release.obsoleteNanos < 0) {
+                release.obsoleteNanos = endOfWindow;
+            }
+        }
+        if (round.pass == pass) {
+            releases.forEach(release -> release.due = false);
+            cursor = round.end;
         }
     }
 }

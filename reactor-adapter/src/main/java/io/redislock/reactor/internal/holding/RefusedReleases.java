@@ -83,6 +83,11 @@ final class RefusedReleases {
         return line;
     }
 
+    /** Whether a server has refused a release lately. */
+    boolean areRefused() {
+        return any;
+    }
+
     /** The line of this server's rate limit; {@code null} if it has shown none lately. */
     synchronized @Nullable Line limitOf(Object server) {
         return lines.values().stream().filter(line -> line.state == State.LIMITED && line.cause.server.equals(server))

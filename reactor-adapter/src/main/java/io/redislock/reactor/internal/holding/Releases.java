@@ -2,13 +2,11 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
-import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.holding.RefusedReleases.Line;
 import io.redislock.reactor.internal.holding.RefusedReleases.Urgency;
 import io.redislock.reactor.internal.operator.Backoff;
-import io.redislock.reactor.internal.overload.Windowed;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.Outages.Call;
@@ -16,17 +14,12 @@ import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Log;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
-import java.util.Map;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import java.util.function.Consumer;
-import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
-import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
@@ -46,7 +39,7 @@ import reactor.util.context.ContextView;
  * <p>When a copy of the acquisition may still be under way on an old socket, the release is sent once more a little
  * later: such a copy was seen to run after the first release.
  *
- * <p>A failover can undo a release that was answered, so the {@link RecentReleases} are replayed after one.
+ * <p>A failover can undo a release that was answered, so each is remembered for the {@link Replay}.
  */
 public final class Releases {
 
@@ -84,14 +77,12 @@ public final class Releases {
     }
 
     /** Why a release is sent. */
-    enum Kind {
+    private enum Kind {
 
         /** A holder releases its lock, and waits for the outcome. */
         HOLDER,
         /** An acquisition or extension has left a key without a holder, or may have. */
         CLEAN_UP,
-        /** The same for a value that the caller chose. It is never replayed, as the key's next holder may use it. */
-        CHOSEN_VALUE,
         /** An answered release is sent again, in case a copy of the acquisition has run after it. */
         ONCE_MORE
     }
@@ -112,15 +103,14 @@ public final class Releases {
     /** These two tell the local waiters, and take the key as it is on the wire. */
     private final Consumer<String> onAnswered;
     private final Consumer<String> onGivenUp;
+    private final Replay replay;
     private final RefusedReleases refused;
     private final SummedWarning givenUp;
     /** The background releases that are under way, or that closing has cut short. */
     private final AtomicInteger unfinished = new AtomicInteger();
-    /** By server, so that the busy masters of a Cluster do not displace the releases of one that has failed. */
-    private final Map<Object, RecentReleases> recent = new ConcurrentHashMap<>();
 
     Releases(LockStore store, Batches batches, Time clock, Closing closing, Signals signals,
-            Consumer<String> onAnswered, Consumer<String> onGivenUp) {
+            Consumer<String> onAnswered, Consumer<String> onGivenUp, RefusedReleases refused, Replay replay) {
         this.store = store;
         this.batches = batches;
         this.clock = clock;
@@ -128,7 +118,8 @@ public final class Releases {
         this.signals = signals;
         this.onAnswered = onAnswered;
         this.onGivenUp = onGivenUp;
-        this.refused = new RefusedReleases(clock, closing);
+        this.replay = replay;
+        this.refused = refused;
         this.givenUp = new SummedWarning(clock, LOG, "The lock {} could not be released and is left to its expiry",
                 "{} more locks could not be released and are left to their expiry, the last being {}");
     }
@@ -147,9 +138,9 @@ public final class Releases {
     }
 
     /** Starts a release that no caller waits for. If it is given up, that is logged and reported to the listener. */
-    void inBackground(Kind kind, OwnedKey owned, Duration keyLife, ContextView context) {
+    void inBackground(OwnedKey owned, Duration keyLife, ContextView context) {
         unfinished.incrementAndGet();
-        new Release(kind, owned, keyLife, Duration.ZERO, context, outcome -> {
+        new Release(Kind.CLEAN_UP, owned, keyLife, Duration.ZERO, context, outcome -> {
             if (outcome != Outcome.UNANSWERED) {
                 unfinished.decrementAndGet();
             } else {
@@ -169,67 +160,11 @@ public final class Releases {
         }
     }
 
-    /** Starts a {@link Replay} for these keys. Closing does not wait for it, and its failures are not reported. */
-    void replay(Predicate<String> keysOnTheWire, boolean fast) {
-        recent.values().removeIf(RecentReleases::isObsolete); // drops the lists of servers that have left
-        if (!closing.isOver()) {
-            recent.values().forEach(ofServer -> ofServer.replay(keysOnTheWire, fast, new ReplayTarget()));
-        }
-    }
-
-    /** Keeps the release of this value from being replayed. */
-    void forget(LockKey key, String value) {
-        recent.values().forEach(ofServer -> ofServer.forget(key, value));
-    }
-
     void close() {
-        recent.values().forEach(RecentReleases::stopReplay);
         givenUp.close();
         int left = unfinished.get();
         if (left > 0) {
             LOG.warn("Locks that could not be released within closeTimeout are left to their expiry: {} in all", left);
-        }
-    }
-
-    private Object serverOf(LockKey key) {
-        return store instanceof Windowed servers ? servers.window(key) : store;
-    }
-
-    private Mono<Answer<OwnedReply>> command(LockKey key, String value, Duration leaveFor, Duration timeout) {
-        return leaveFor.toMillis() > 0 ? batches.extend(key, value, leaveFor, timeout)
-                : batches.release(key, value, timeout);
-    }
-
-    private void remember(Object server, RecentReleases.Entry release) {
-        RecentReleases ofServer = recent.get(server);
-        if (ofServer == null) {
-            ofServer = recent.computeIfAbsent(server, first -> new RecentReleases(clock));
-        }
-        ofServer.add(release);
-    }
-
-    private final class ReplayTarget implements Replay.Target {
-
-        private final Duration timeout = REPEATED.commandTimeout();
-
-        @Override
-        public Mono<Set<String>> owners(LockKey key, boolean shared) {
-            StoreFailure unreachable = store.unreachable(key, timeout);
-            return unreachable != null ? Mono.error(unreachable) : store.owners(key, shared, timeout);
-        }
-
-        @Override
-        public Mono<Boolean> repeat(RecentReleases.Entry release) {
-            Duration leaveFor = Duration.ofNanos(release.freeNanos - clock.nanoTime());
-            return command(release.key, release.value, leaveFor, timeout)
-                    .doOnNext(answer -> onAnswered.accept(release.key.onTheWire()))
-                    .doOnError(mayHaveRun -> onGivenUp.accept(release.key.onTheWire()))
-                    .map(answer -> answer.reply() == OwnedReply.DONE && leaveFor.toMillis() <= 0);
-        }
-
-        @Override
-        public boolean isRateLimited(LockKey key) {
-            return refused.limitOf(serverOf(key)) != null;
         }
     }
 
@@ -274,7 +209,7 @@ public final class Releases {
                 tryLater();
                 return;
             }
-            Line limit = kind == Kind.ONCE_MORE ? refused.limitOf(serverOf(owned.key())) : null;
+            Line limit = kind == Kind.ONCE_MORE ? refused.limitOf(store.serverOf(owned.key())) : null;
             if (limit != null) {
                 done(); // closing does not wait seconds for the turn of a release that was answered before
             }
@@ -290,7 +225,7 @@ public final class Releases {
         public Urgency urgency() {
             return switch (kind) {
                 case HOLDER -> Urgency.HOLDER;
-                case CLEAN_UP, CHOSEN_VALUE -> owned.copyMayFollow() ? Urgency.MAYBE_ACQUIRED : Urgency.ACQUIRED;
+                case CLEAN_UP -> owned.copyMayFollow() ? Urgency.MAYBE_ACQUIRED : Urgency.ACQUIRED;
                 case ONCE_MORE -> Urgency.ANSWERED_BEFORE;
             };
         }
@@ -315,7 +250,7 @@ public final class Releases {
                 onError(unreachable);
                 return;
             }
-            Batches.send(command(owned.key(), owned.value(), leaveFor.minus(elapsed()), timeout), this);
+            Batches.send(batches.releaseAfter(owned.key(), owned.value(), leaveFor.minus(elapsed()), timeout), this);
         }
 
         @Override
@@ -333,25 +268,19 @@ public final class Releases {
             if (!ENDED.compareAndSet(this, 0, 1)) {
                 return; // another copy was answered before
             }
-            Object server = serverOf(owned.key());
             Line turns = line;
             if (turns != null) {
                 turns.served(answer.reply() == OwnedReply.DONE);
             } else if (kind == Kind.HOLDER) {
-                refused.callServed(server);
+                refused.callServed(store.serverOf(owned.key()));
             }
-            Outcome outcome = Outcome.of(answer.reply(), answer.resent() || earlierMayHaveRun);
-            boolean mayHaveWritten = outcome.loss() == null;
-            if (mayHaveWritten && kind != Kind.CHOSEN_VALUE && store.hasFailovers()) {
-                remember(server, new RecentReleases.Entry(owned.key(), owned.value(), startNanos + leaveFor.toNanos(),
-                        startNanos + keyLife.toNanos()));
-            }
+            replay.remember(owned, startNanos + leaveFor.toNanos(), startNanos + keyLife.toNanos());
             signals.outages().succeeded(Call.UPKEEP, owned.key().name());
             onAnswered.accept(owned.key().onTheWire());
             if (owned.copyMayFollow()) {
                 onceMore();
             }
-            end(outcome);
+            end(Outcome.of(answer.reply(), answer.resent() || earlierMayHaveRun));
         }
 
         @Override
@@ -362,7 +291,8 @@ public final class Releases {
                 return;
             }
             Throwable reply = unanswered.isTimeout() ? null : unanswered.getCause();
-            line = reply == null ? null : refused.refused(serverOf(owned.key()), String.valueOf(reply.getMessage()));
+            line = reply == null ? null
+                    : refused.refused(store.serverOf(owned.key()), String.valueOf(reply.getMessage()));
             earlierMayHaveRun |= unanswered.outcomeUnknown();
             unanswered.lateReply().subscribe(late -> onNext(new Answer<>((OwnedReply) late.reply(), late.resent())));
             if (unanswered.outcomeUnknown()) {

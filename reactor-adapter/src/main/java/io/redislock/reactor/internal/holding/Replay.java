@@ -2,168 +2,177 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.holding.RecentReleases.Entry;
+import io.redislock.reactor.internal.holding.RecentReleases.Round;
+import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Time;
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.Consumer;
+import java.util.function.Predicate;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
- * One pass over the keys of the {@link RecentReleases}. It reads each key once, and repeats a release only if the key
- * still has its value. The latest come first, because they are the likeliest to be lost. A free key does not end the
- * pass: its acquisition may have been lost together with its release.
+ * Repeats the releases that a failover may have undone.
  *
- * <p>Most reconnects lose nothing, but a failover behind one address looks the same. So the pace follows the evidence:
- * <ul>
- *   <li>After a reconnect, one key per round. That adds a tenth to the commands of the calls, or ten a second.
- *   <li>After a known failover, or once a lost release is found, sixteen keys per round, until an error reply.
- *   <li>Once the server has shown a rate limit, one key a second, which leaves the limit to the calls.
- * </ul>
+ * <p><b>The problem.</b> Replication is asynchronous, so a promoted replica can have a lock and lack its release. The
+ * key would then be busy until it expires:
+ * <pre>
+ *   old primary   A acquires ---- A releases, B acquires ---- B releases ---- is left
+ *   replica       A acquires -- promoted ------------------------------------ the replay finds A, and releases it
+ * </pre>
+ *
+ * <p><b>The answer.</b> Each server has a list of its {@link RecentReleases}. Whenever writes may be lost, which
+ * includes every reconnect, a pass reads each of their keys once at the {@link ReplayPace}, and repeats a release only
+ * if the key still has its value. The latest come first, because they are the likeliest to be lost. A free key does not
+ * end the pass: its acquisition may have been lost together with its release.
+ *
+ * <p>That is safe only while no later holder has the same value, so a value that the application knows is never
+ * replayed ({@link OwnedKey#valueKnown}). Closing does not wait for a pass, and its failures are not reported.
  */
 final class Replay {
 
-    /** The server that has the keys now. */
-    interface Target {
+    private static final Duration TIMEOUT = Duration.ofSeconds(2);
+    /** Obsolete releases are never replayed, so this only decides how soon their memory is freed. */
+    private static final Duration BETWEEN_SWEEPS = Duration.ofSeconds(5);
 
-        /** Emits the owner values that the key has. Those of readers and permits only if {@code shared} is set. */
-        Mono<Set<String>> owners(LockKey key, boolean shared);
-
-        /** Sends the release once, and emits whether that has removed the lease. */
-        Mono<Boolean> repeat(Entry release);
-
-        boolean isRateLimited(LockKey key);
-    }
-
-    private static final int RELEASES_PER_ROUND = 5;
-    private static final int KEYS_PER_FAST_ROUND = 16;
-    private static final long LONGEST_ROUND_NANOS = Duration.ofMillis(100).toNanos();
-    private static final long YIELDING_ROUND_NANOS = Duration.ofSeconds(1).toNanos();
-    /** After this many, the failing keys go to the back, so that one that cannot be read holds up no others. */
-    private static final int MOST_FAILED_ROUNDS = 2;
-
+    private final LockStore store;
+    private final Batches batches;
     private final Time clock;
-    private final Target target;
-    private final long roundNanos;
-    private final Disposable.Swap timer = Disposables.swap();
-    /** This field and the following ones are guarded by this object's monitor. */
-    private final Map<LockKey, List<Entry>> due = new LinkedHashMap<>();
-    private boolean fast;
-    private boolean limited;
-    private int failedRounds;
+    private final Closing closing;
+    /** Tells the local waiters, and takes the key as it is on the wire. */
+    private final Consumer<String> onChanged;
+    private final RefusedReleases refused;
+    /** Apart, so that the busy masters of a Cluster do not displace the releases of one that has failed. */
+    private final Map<Object, Server> servers = new ConcurrentHashMap<>();
 
-    /** @param releases at least one, the latest first */
-    Replay(Time clock, Target target, List<Entry> releases, boolean fast) {
+    Replay(LockStore store, Batches batches, Time clock, Closing closing, Consumer<String> onChanged,
+            RefusedReleases refused) {
+        this.store = store;
+        this.batches = batches;
         this.clock = clock;
-        this.target = target;
-        this.fast = fast;
-        this.roundNanos =
-                Math.min(LONGEST_ROUND_NANOS, RELEASES_PER_ROUND * RecentReleases.WINDOW_NANOS / releases.size());
-        releases.forEach(this::append);
+        this.closing = closing;
+        this.onChanged = onChanged;
+        this.refused = refused;
     }
 
-    /** Adds an older release before the start. The pace stays that of the recent ones. */
-    synchronized void append(Entry release) {
-        due.computeIfAbsent(release.key, first -> new ArrayList<>(1)).add(release);
-    }
-
-    void start() {
-        scheduleRound(0);
-    }
-
-    synchronized void stop() {
-        timer.dispose();
-        due.clear();
-    }
-
-    synchronized boolean isFast() {
-        return fast && !due.isEmpty();
-    }
-
-    /** All releases that have yet to be checked. */
-    synchronized List<Entry> due() {
-        return due.values().stream().flatMap(List::stream).toList();
-    }
-
-    /** The releases of this key that have yet to be checked. */
-    synchronized List<Entry> dueFor(LockKey key) {
-        return due.getOrDefault(key, List.of());
-    }
-
-    private void scheduleRound(long inNanos) {
-        timer.replace(clock.schedule(this::round, Duration.ofNanos(Math.max(0, inNanos))));
-    }
-
-    private void round() {
-        long startNanos = clock.nanoTime();
-        List<LockKey> keys = nextKeys(startNanos);
-        if (!keys.isEmpty()) {
-            Flux.fromIterable(keys).flatMap(this::check).subscribe(null, null, () -> {
-                long length = endRound(keys, target.isRateLimited(keys.get(0)));
-                scheduleRound(startNanos + length - clock.nanoTime());
-            });
-        }
-    }
-
-    private synchronized List<LockKey> nextKeys(long now) {
-        int wanted = fast && !limited ? KEYS_PER_FAST_ROUND : 1;
-        List<LockKey> keys = new ArrayList<>();
-        for (var remaining = due.values().iterator(); remaining.hasNext() && keys.size() < wanted;) {
-            List<Entry> ofKey = remaining.next();
-            if (ofKey.stream().allMatch(release -> release.isObsolete(now))) {
-                remaining.remove();
-            } else {
-                keys.add(ofKey.get(0).key);
+    /** The key's server has just answered this release. The times are those of an {@link Entry}. */
+    void remember(OwnedKey owned, long freeNanos, long expiredNanos) {
+        if (store.hasFailovers() && !owned.valueKnown().get()) {
+            Entry release = new Entry(owned, freeNanos, expiredNanos);
+            while (!closing.isOver() && !serverOf(owned.key()).releases.add(release)) {
+                // A sweep has just closed the list, and is about to remove it.
             }
         }
-        return keys;
     }
 
-    /** After a failure, the key stays due. */
-    private Mono<Void> check(LockKey key) {
-        List<Entry> releases = dueFor(key);
-        return target.owners(key, releases.stream().anyMatch(release -> release.key.sharing().isShared()))
+    /** Begins a pass over these keys. It replaces an unfinished one, so their loads never add up. */
+    void start(Predicate<String> keysOnTheWire) {
+        servers.values().stream().filter(server -> server.releases.beginPass(keysOnTheWire)).forEach(Server::startPass);
+    }
+
+    /** Keeps the release of this value from being replayed. */
+    void forget(LockKey key, String value) {
+        servers.values().forEach(server -> server.releases.forget(key, value));
+    }
+
+    void close() {
+        servers.values().forEach(Server::end);
+    }
+
+    private Server serverOf(LockKey key) {
+        Object identity = store.serverOf(key);
+        Server known = servers.get(identity);
+        if (known != null) {
+            return known;
+        }
+        Server added = new Server(identity);
+        known = servers.putIfAbsent(identity, added);
+        if (known != null) {
+            return known;
+        }
+        added.sweepLater();
+        return added;
+    }
+
+    /** Completes once all these releases of the key have taken effect on the server that has it now. */
+    private Mono<Void> check(LockKey key, List<Entry> releases) {
+        return owners(key, releases.stream().anyMatch(release -> release.key.sharing().isShared()))
                 .flatMapMany(owners -> Flux.fromIterable(releases).filter(release -> owners.contains(release.value)))
-                .filter(release -> !timer.isDisposed() && !release.isObsolete(clock.nanoTime()))
-                .flatMap(target::repeat, KEYS_PER_FAST_ROUND)
-                .reduce(false, Boolean::logicalOr)
-                .doOnNext(wasLost -> checked(key, wasLost))
-                .doOnError(StoreFailure.class, this::failed)
-                .onErrorComplete()
+                .flatMap(this::repeat, ReplayPace.KEYS_PER_ROUND)
                 .then();
     }
 
-    private synchronized void checked(LockKey key, boolean releaseWasLost) {
-        due.remove(key);
-        fast |= releaseWasLost;
+    private Mono<Set<String>> owners(LockKey key, boolean shared) {
+        StoreFailure unreachable = store.unreachable(key, TIMEOUT);
+        return unreachable != null ? Mono.error(unreachable) : store.owners(key, shared, TIMEOUT);
     }
 
-    private synchronized void failed(StoreFailure failure) {
-        if (!failure.isTimeout() && failure.getCause() != null) {
-            fast = false;
+    /** Local waiters are told even without an answer, because the release may have run. */
+    private Mono<?> repeat(Entry release) {
+        if (release.mayBeReused()) {
+            return Mono.empty();
         }
+        Duration leaveFor = Duration.ofNanos(release.freeNanos - clock.nanoTime());
+        return batches.releaseAfter(release.key, release.value, leaveFor, TIMEOUT)
+                .doFinally(end -> onChanged.accept(release.key.onTheWire()));
     }
 
-    /** Returns the nanoseconds from the start of this round to the next. */
-    private synchronized long endRound(List<LockKey> keys, boolean rateLimited) {
-        limited |= rateLimited;
-        failedRounds = keys.stream().anyMatch(due::containsKey) ? failedRounds + 1 : 0;
-        if (failedRounds >= MOST_FAILED_ROUNDS) {
-            keys.forEach(this::moveToBack);
+    /** Exists while it has recent releases. After a failover, their keys may be another server's. */
+    private final class Server {
+
+        private final Object identity;
+        private final RecentReleases releases = new RecentReleases(clock);
+        private final ReplayPace pace = new ReplayPace(clock, refused);
+        private final Disposable.Swap pass = Disposables.swap();
+        private final Disposable.Swap sweep = Disposables.swap();
+
+        Server(Object identity) {
+            this.identity = identity;
         }
-        return limited || failedRounds > 0 ? YIELDING_ROUND_NANOS : roundNanos;
-    }
 
-    private void moveToBack(LockKey key) {
-        List<Entry> releases = due.remove(key);
-        if (releases != null) {
-            due.put(key, releases);
+        void startPass() {
+            pace.beginPass();
+            pass.update(clock.delay(Duration.ZERO).expand(tick -> round().flatMap(clock::delay)).subscribe());
+        }
+
+        /** Emits the time until the next round; empty when the pass is over. */
+        private Mono<Duration> round() {
+            Round round = releases.nextRound(pace.beginRound());
+            if (round.keys().isEmpty()) {
+                return Mono.empty();
+            }
+            return Flux.fromIterable(round.keys().entrySet())
+                    .flatMap(due -> check(due.getKey(), due.getValue())
+                            .doOnSuccess(none -> {
+                                releases.checked(round, due.getValue());
+                                pace.served();
+                            })
+                            .doOnError(pace::failed)
+                            .onErrorComplete())
+                    .then(Mono.fromSupplier(pace::endRound));
+        }
+
+        void sweepLater() {
+            sweep.replace(clock.schedule(() -> {
+                if (closing.isOver() || releases.sweep()) {
+                    end();
+                } else {
+                    sweepLater();
+                }
+            }, BETWEEN_SWEEPS));
+        }
+
+        void end() {
+            servers.remove(identity, this);
+            pass.dispose();
+            sweep.dispose();
         }
     }
 }

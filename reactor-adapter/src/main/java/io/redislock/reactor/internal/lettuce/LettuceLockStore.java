@@ -92,6 +92,11 @@ public final class LettuceLockStore implements LockStore, Windowed {
     }
 
     @Override
+    public Object serverOf(LockKey key) {
+        return connections.to(key.onTheWire());
+    }
+
+    @Override
     public Window window(LockKey key) {
         return connections.to(key.onTheWire()).window();
     }

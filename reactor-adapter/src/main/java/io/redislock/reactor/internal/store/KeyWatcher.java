@@ -19,11 +19,10 @@ public interface KeyWatcher {
     /** These keys are no longer watched: {@link LockStore#isWatched} says no now. */
     void unwatched(Predicate<String> keysOnTheWire);
 
-    /** These keys have a new connection. Usually it leads to the same server, but a failover can look the same. */
-    default void reconnected(Predicate<String> keysOnTheWire) {
-    }
-
-    /** These keys have moved to another server, or theirs has replaced its data. The last writes may be missing. */
+    /**
+     * The last writes to these keys may be missing: they have moved to another server, or theirs has replaced its data.
+     * Or they have a new connection, which usually leads to the same server, but a failover can look the same.
+     */
     default void mayHaveLostWrites(Predicate<String> keysOnTheWire) {
     }
 

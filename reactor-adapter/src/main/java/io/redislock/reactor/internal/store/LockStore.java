@@ -51,6 +51,11 @@ public interface LockStore {
         return key.sharing().isShared();
     }
 
+    /** Identifies the server that has this key at present. A successor at the same address may count as the same. */
+    default Object serverOf(LockKey key) {
+        return this;
+    }
+
     /** Whether a key can stay busy because a failover has undone its release. */
     default boolean hasFailovers() {
         return true;

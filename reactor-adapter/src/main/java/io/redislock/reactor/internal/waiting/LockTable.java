@@ -188,12 +188,7 @@ public final class LockTable implements KeyWatcher, LeaseEvents {
 
     @Override
     public void mayHaveLostWrites(Predicate<String> keysOnTheWire) {
-        Objects.requireNonNull(watchedLeases, "watched").replayReleases(keysOnTheWire, true);
-    }
-
-    @Override
-    public void reconnected(Predicate<String> keysOnTheWire) {
-        Objects.requireNonNull(watchedLeases, "watched").replayReleases(keysOnTheWire, false);
+        Objects.requireNonNull(watchedLeases, "watched").replayReleases(keysOnTheWire);
     }
 
     @Override

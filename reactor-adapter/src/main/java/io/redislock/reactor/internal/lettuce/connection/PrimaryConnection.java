@@ -381,11 +381,6 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         Optional.ofNullable(tracking).ifPresent(Tracking::primaryReplaced);
     }
 
-    /** Sentinel has replaced a server that this connection had lost or left already, as after a crash. */
-    void failedOver() {
-        Optional.ofNullable(tracking).ifPresent(Tracking::mayHaveLostWrites);
-    }
-
     public boolean isHoldingOff() {
         return heldOff != null;
     }

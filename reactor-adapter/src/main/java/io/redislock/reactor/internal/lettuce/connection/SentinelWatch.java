@@ -102,18 +102,16 @@ final class SentinelWatch {
         return sentinel.report().map(SentinelRanking::epochOf).flatMap(epoch -> {
             Step step = detector.onEpoch(index, epoch, addressInUse(), endpoint.sentinels.epoch());
             return step == Step.ASK_FOR_ADDRESS
-                    ? sentinel.primaryAddresses().doOnNext(primary -> followFailover(epoch, primary))
+                    ? sentinel.primaryAddresses().doOnNext(primary -> leaveIfReplaced(epoch, primary))
                     : Mono.empty();
         });
     }
 
-    private void followFailover(long epoch, List<SocketAddress> primary) {
+    private void leaveIfReplaced(long epoch, List<SocketAddress> primary) {
         SocketAddress inUse = addressInUse();
         Step step = detector.onAddress(epoch, primary, inUse);
         if (step == Step.LEAVE) {
             server.leaveDeposed(HOLD_OFF);
-        } else if (step == Step.STAY) {
-            server.failedOver();
         } else if (step == Step.GIVE_UP) {
             LOG.warn("Sentinel has replaced the primary, but new connections still lead to {}. If that is the old one "
                     + "and not a proxy, locks do not exclude the processes that have left it", inUse);

@@ -75,17 +75,13 @@ final class Tracking implements PushListener {
             fallback.stop();
             watcher.mayHaveChanged(keys);
         }));
-        watcher.reconnected(keys);
+        watcher.mayHaveLostWrites(keys);
     }
 
     void disconnected() {
         switchingOn.update(Disposables.disposed());
         watching = false;
         watcher.unwatched(keys);
-    }
-
-    void mayHaveLostWrites() {
-        watcher.mayHaveLostWrites(keys);
     }
 
     void primaryReplaced() {
