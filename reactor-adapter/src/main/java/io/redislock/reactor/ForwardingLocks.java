@@ -26,7 +26,8 @@ import reactor.core.publisher.Mono;
  * caller's options, or override {@link #defaults()}.
  *
  * <p><b>Keys.</b> A subclass that changes keys must do so in {@link #take}, {@link #release}, {@link #extend},
- * {@link #query}, {@link #inspect} and {@link #revoke} too.
+ * {@link #query}, {@link #inspect} and {@link #revoke} too. It must pass the value of {@code release} on as the same
+ * object, by which the locks recognize the evictions of Spring Boot's caches.
  *
  * <p><b>Shared flights.</b> By default, each caller of {@code singleFlight} that misses takes the lock in turn, and
  * looks the value up again. To let callers share one flight, override

@@ -125,7 +125,8 @@ public interface RedisLock {
     /**
      * {@return the generated owner value that the key holds on the server, unique to this acquisition} Callers of this
      * process that wait for the lock get it faster when it is not asked for: they then share a lease, one after the
-     * other.
+     * other. Once it has been asked for, before or after the release, that release is not repeated if a failover
+     * loses it, because another process may have taken the key with this value since.
      */
     String value();
 
