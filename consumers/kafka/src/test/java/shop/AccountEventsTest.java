@@ -88,7 +88,8 @@ class AccountEventsTest {
             Sinks.Empty<Void> outageDue = Sinks.empty();
             Sinks.Empty<Void> outageBegun = Sinks.empty();
             ledger.before(50, Mono.error(new ClassCastException("a type that Spring does not retry by default")));
-            ledger.before(100, RedisLock.current().flatMap(lock -> rival.release(KEY, lock.value())).then(Mono.never()));
+            Mono<Boolean> deletion = RedisLock.current().flatMap(lock -> rival.release(KEY, lock.value()));
+            ledger.before(100, deletion.then(Mono.never()));
             ledger.before(150, Mono.fromRunnable(() -> rivalWork.set(holdUntilTheRecipeGivesUp())));
             ledger.before(OUTAGE_AT, Mono.fromRunnable(outageDue::tryEmitEmpty).then(outageBegun.asMono()));
             compete(rival);
