@@ -25,8 +25,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
-import reactor.core.publisher.Mono;
-import reactor.core.publisher.Sinks;
+import reactor.core.publisher.Flux;
 
 @Tag("slow")
 class EvictionsTopologyTest {
@@ -46,6 +45,7 @@ class EvictionsTopologyTest {
                 ReactiveRedisLocks.builder(deployment.own(RedisClient.create(Deployment.as("locks", server.uri()))))
                         .keyPrefix("app:")));
         ReactiveRedisLocks locks = instance.get();
+        deployment.at(server).configResetstat(); // newer servers have refused Lettuce's optional CLIENT SETINFO
         deployment.at(server).set("app:held", "f".repeat(32), SetArgs.Builder.px(HOUR));
 
         Stream.of("free", "held").forEach(key -> evict(locks, key));
@@ -120,17 +120,11 @@ class EvictionsTopologyTest {
     @Test
     void evictableLockIsNotHandedOff() {
         ReactiveRedisLocks locks = deployment.locks(RedisURI.create(deployment.own(EmbeddedRedis.start()).uri()));
-        Sinks.Empty<Void> end = Sinks.empty();
-        Sinks.Empty<Void> begun = Sinks.empty();
-        Mono<String> owner = locks.query("key"); // ends on the event loop, as a handoff requires
-        CompletableFuture<String> first = locks.withLock("key", LASTING,
-                lock -> end.asMono().doFirst(begun::tryEmitEmpty).then(owner)).contextWrite(Evictable::mark).toFuture();
-        begun.asMono().block(Await.PATIENCE);
-        CompletableFuture<String> second = locks.withLock("key", LASTING, lock -> owner).toFuture();
+        Flux<String> owners = Flux.range(0, 500)
+                .flatMap(caller -> locks.withLock("key", LASTING, lock -> locks.query("key")));
 
-        end.tryEmitEmpty();
-
-        assertThat(second).succeedsWithin(Await.PATIENCE).isNotNull().isNotEqualTo(first.join());
+        assertThat(owners.distinct().count().block(Await.PATIENCE)).as("with handoffs").isLessThan(500);
+        assertThat(owners.contextWrite(Evictable::mark).distinct().count().block(Await.PATIENCE)).isEqualTo(500);
     }
 
     private static void assertEvictionFreesTheLock(Supplier<ReactiveRedisLocks> instance, boolean othersAreNotified) {
