@@ -16,6 +16,9 @@ import reactor.util.retry.Retry;
 @RestController
 class SlowWork {
 
+    /** Not the jobs with a fixed delay, for which the scheduler would wait half a minute before the locks drain. */
+    static final Set<String> KINDS = Set.of("charge", "invoices", "archive");
+
     /** Time for Spring to stop the cache's connection factory, if it does not wait for the locks. */
     private static final Duration OVERRUN = Duration.ofMillis(500);
     private static final Duration POLL = Duration.ofMillis(50);

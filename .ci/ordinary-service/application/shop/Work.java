@@ -85,7 +85,7 @@ class Work implements OrderController.Payments, Products.Catalog, ReportCache.Re
     }
 
     private Mono<?> pause(String work, Duration usual) {
-        return slowWork.isPresent() ? slowWork.get().run(work) : Mono.delay(usual);
+        return slowWork.isPresent() && SlowWork.KINDS.contains(work) ? slowWork.get().run(work) : Mono.delay(usual);
     }
 
     private Mono<Void> record(String kind, String subject) {

@@ -25,16 +25,16 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /**
  * A deployment ends an instance that has its cache on a Redis that evicts, and its locks on another. A payment whose
- * client has given up and the guide's jobs are running, so only the drain timeout lets them finish.
+ * client has given up and the guide's cron jobs are running, so only the drain timeout lets them finish.
  */
 @EnabledIf("isChosen")
 class DeploymentTest {
 
-    private static final List<String> JOBS = List.of("archive", "cleanup", "invoices", "prices");
+    private static final List<String> JOBS = List.of("archive", "invoices");
     private static final String PAYMENT_LOCK = "shop:order:1";
     private static final String CACHE_ENTRY = "products::1";
-    /** The longest that {@link Guide} leaves a job. A key that was not released has at least ten times that. */
-    private static final Duration MINIMUM_HOLD = Duration.ofSeconds(2);
+    /** That of the jobs, as {@link Guide} shortens it. A key that was not released has far longer to live. */
+    private static final Duration MINIMUM_HOLD = Duration.ofSeconds(1);
 
     private final Deque<AutoCloseable> opened = new ArrayDeque<>();
 
@@ -111,8 +111,8 @@ class DeploymentTest {
     private void paymentAndJobsBegin() throws IOException {
         Socket customer = instance.begin("POST", "/orders/1/payment");
         try (customer) {
-            Await.until("the payment and all jobs are running",
-                    () -> instance.ask("GET", "/slow-work").equals("archive charge cleanup invoices prices"));
+            Await.until("the payment and both jobs are running",
+                    () -> instance.ask("GET", "/slow-work").equals("archive charge invoices"));
         }
     }
 

@@ -34,7 +34,7 @@ enum Run {
         EVICTION(null, "-Dshop.eviction=true"),
         REACTOR_TOOLS("reactor-tools-"),
         REFRESH("spring-cloud-", "-Dshop.refresh=true"),
-        /** Payments and jobs last until the locks drain. */
+        /** Payments and cron jobs last until the locks drain. */
         SLOW_WORK(null, "-Dshop.slow-work=true"),
         VIRTUAL_THREADS(null, "-Dspring.threads.virtual.enabled=true");
 

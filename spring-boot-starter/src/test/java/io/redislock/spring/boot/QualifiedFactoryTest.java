@@ -4,14 +4,19 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.api.sync.RedisCommands;
+import io.lettuce.core.resource.ClientResources;
+import io.lettuce.core.tracing.MicrometerTracing;
 import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.observation.ObservationRegistry;
 import io.redislock.LocalHold;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.RedisServer;
+import java.util.Queue;
 import java.util.UUID;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -29,6 +34,7 @@ import org.springframework.data.redis.cache.RedisCacheManager;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
 import org.springframework.data.redis.connection.RedisStandaloneConfiguration;
 import org.springframework.data.redis.connection.jedis.JedisConnectionFactory;
+import org.springframework.data.redis.connection.lettuce.LettuceClientConfiguration;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 import org.springframework.data.redis.core.StringRedisTemplate;
 import reactor.core.publisher.Mono;
@@ -113,6 +119,23 @@ class QualifiedFactoryTest {
     }
 
     @Test
+    void commandsAreTracedByTheResourcesOfTheQualifiedFactory() {
+        Queue<String> observed = new ConcurrentLinkedQueue<>();
+        ObservationRegistry registry = ObservationRegistry.create();
+        registry.observationConfig().observationHandler(context -> true)
+                .observationPredicate((name, context) -> observed.add(context.getClass().getSimpleName()));
+        ApplicationContextRunner traced = runner.withBean(ClientResources.class,
+                () -> ClientResources.builder().tracing(new MicrometerTracing(registry, "redis")).build(),
+                definition -> definition.setDestroyMethodName("shutdown"));
+
+        traced.withUserConfiguration(LockRedis.class).run(this::locksAreOnTheirOwnRedis);
+        assertThat(observed).isEmpty();
+
+        traced.withUserConfiguration(SharingResources.class).run(this::locksAreOnTheirOwnRedis);
+        assertThat(observed).contains("LettuceObservationContext");
+    }
+
+    @Test
     void applicationMayKeepJedis() {
         runner.withUserConfiguration(LockRedis.class).withPropertyValues("spring.data.redis.client-type=jedis")
                 .run(context -> {
@@ -184,6 +207,17 @@ class QualifiedFactoryTest {
         @Bean
         CacheManager caches(RedisConnectionFactory factory) {
             return RedisCacheManager.create(factory);
+        }
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    static class SharingResources {
+
+        @Bean(defaultCandidate = false)
+        @RedisLockConnectionFactory
+        LettuceConnectionFactory sharing(ClientResources resources) {
+            return new LettuceConnectionFactory(new RedisStandaloneConfiguration(server.host(), server.port()),
+                    LettuceClientConfiguration.builder().clientResources(resources).build());
         }
     }
 

@@ -2,6 +2,7 @@ package io.redislock.spring.boot;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assumptions.assumeThat;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.api.sync.RedisCommands;
@@ -12,6 +13,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.RedisServer;
+import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -30,6 +32,7 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 import org.springframework.data.redis.core.ReactiveStringRedisTemplate;
+import org.springframework.util.ReflectionUtils;
 import reactor.core.publisher.Mono;
 
 /** The locks drain after the beans that use them have stopped, and before any connection factory does. */
@@ -86,6 +89,22 @@ class StopOrderTest {
             for (int round = 0; round < 2; round++) {
                 finishesDuring(setup, context, "redisConnectionFactory", ConfigurableApplicationContext::stop);
                 context.start();
+            }
+        });
+    }
+
+    /** As Spring's test framework does with contexts that are not in use. */
+    @Test
+    void workUsesRedisWhileTheContextPausesAndLocksRestart() {
+        Method pause = ReflectionUtils.findMethod(ConfigurableApplicationContext.class, "pause");
+        Method restart = ReflectionUtils.findMethod(ConfigurableApplicationContext.class, "restart");
+        assumeThat(pause).as("Spring Framework 7").isNotNull();
+
+        Setup.OWN_REDIS_AND_DECORATED.runner().run(context -> {
+            for (int round = 0; round < 2; round++) {
+                finishesDuring(Setup.OWN_REDIS_AND_DECORATED, context.getSourceApplicationContext(),
+                        "redisConnectionFactory", paused -> ReflectionUtils.invokeMethod(pause, paused));
+                ReflectionUtils.invokeMethod(restart, context.getSourceApplicationContext());
             }
         });
     }
