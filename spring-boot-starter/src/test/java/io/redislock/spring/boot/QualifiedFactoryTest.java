@@ -11,6 +11,7 @@ import io.micrometer.observation.ObservationRegistry;
 import io.redislock.LocalHold;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
+import io.redislock.spring.boot.separate.LockRedis;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.RedisServer;

@@ -1,6 +1,7 @@
-package io.redislock.spring.boot;
+package io.redislock.spring.boot.separate;
 
 import io.lettuce.core.RedisURI;
+import io.redislock.spring.boot.RedisLockConnectionFactory;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
@@ -9,7 +10,7 @@ import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactor
 
 // snippet: lock-redis
 @Configuration(proxyBeanMethods = false)
-class LockRedis {
+public class LockRedis {
 
     @Bean(defaultCandidate = false) // without this, the cache moves here too
     @RedisLockConnectionFactory
