@@ -94,12 +94,12 @@ final class Batches {
         return leaveFor.toMillis() > 0 ? extend(key, value, leaveFor, timeout) : release(key, value, timeout);
     }
 
-    private Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout) {
+    Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout) {
         return !isBatched(key) ? store.release(key, value, timeout) : joining(key,
                 of(Operation.RELEASE, value, Duration.ZERO), timeout, true, () -> store.release(key, value, timeout));
     }
 
-    private Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout) {
+    Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout) {
         return !isBatched(key) ? store.extend(key, value, expiry, timeout) : joining(key,
                 of(Operation.EXTEND, value, expiry), timeout, true, () -> store.extend(key, value, expiry, timeout));
     }

@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.composed;
 import org.junit.jupiter.api.Test;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
+import reactor.util.context.Context;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -10,7 +11,7 @@ class OwnershipTest {
 
     @Test
     void attachmentIsDisposedOnWhicheverSideOfTheEndItArrives() {
-        Ownership ownership = new Ownership(refusal -> { });
+        Ownership ownership = new Ownership(Context.empty(), refusal -> { });
         Disposable early = Disposables.single();
         Disposable late = Disposables.single();
 
