@@ -6,6 +6,8 @@ import java.util.Map;
 import org.apache.kafka.clients.consumer.ConsumerRecord;
 import org.springframework.context.annotation.Bean;
 import org.springframework.kafka.annotation.KafkaListener;
+import org.springframework.kafka.config.ContainerPostProcessor;
+import org.springframework.kafka.listener.AbstractMessageListenerContainer;
 import org.springframework.kafka.listener.DefaultErrorHandler;
 import org.springframework.stereotype.Component;
 import org.springframework.util.backoff.FixedBackOff;
@@ -27,7 +29,8 @@ class AccountEvents {
         this.accounts = accounts;
     }
 
-    @KafkaListener(topics = "account-events", groupId = "shop", properties = "max.poll.records=5")
+    @KafkaListener(topics = "account-events", groupId = "shop", properties = "max.poll.records=5",
+            containerPostProcessor = "retryUntilApplied")
     void onEvent(ConsumerRecord<String, String> record) {
         String id = record.key();
         locks.withLock("account:" + id, locks.defaults().finishOnCancel(), lock -> accounts.apply(id, record.value()))
@@ -35,10 +38,11 @@ class AccountEvents {
     }
 
     @Bean
-    static DefaultErrorHandler retryUntilApplied() {
+    static ContainerPostProcessor<String, String, AbstractMessageListenerContainer<String, String>>
+            retryUntilApplied() {
         var handler = new DefaultErrorHandler(new FixedBackOff(1000, FixedBackOff.UNLIMITED_ATTEMPTS));
         handler.setClassifications(Map.of(), true); // retries every type of exception
-        return handler;
+        return container -> container.setCommonErrorHandler(handler);
     }
 }
 // end

@@ -27,7 +27,10 @@ import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.Bean;
+import org.springframework.kafka.config.KafkaListenerEndpointRegistry;
 import org.springframework.kafka.core.KafkaTemplate;
+import org.springframework.kafka.listener.AbstractMessageListenerContainer;
 import org.springframework.kafka.listener.DefaultErrorHandler;
 import org.springframework.kafka.test.EmbeddedKafkaBroker;
 import org.springframework.kafka.test.EmbeddedKafkaKraftBroker;
@@ -62,6 +65,12 @@ class AccountEventsTest {
 
     @EnableAutoConfiguration
     static class Shop {
+
+        /** For the application's other listeners. It skips records, so it must not replace the recipe's handler. */
+        @Bean
+        DefaultErrorHandler skipping() {
+            return new DefaultErrorHandler();
+        }
     }
 
     @BeforeEach
@@ -83,7 +92,7 @@ class AccountEventsTest {
         try (var consumer = instance(true); var other = instance(false);
                 Admin admin = Admin.create(Map.of("bootstrap.servers", broker.getBrokersAsString()))) {
             ReactiveRedisLocks rival = other.getBean(ReactiveRedisLocks.class);
-            consumer.getBean(DefaultErrorHandler.class)
+            errorHandlerOf(consumer)
                     .setRetryListeners((record, failure, attempt) -> retried.add(failure.getCause().getClass()));
             Sinks.Empty<Void> outageDue = Sinks.empty();
             Sinks.Empty<Void> outageBegun = Sinks.empty();
@@ -120,6 +129,13 @@ class AccountEventsTest {
                         "spring.kafka.consumer.auto-offset-reset=earliest",
                         "spring.kafka.listener.auto-startup=" + consuming)
                 .run();
+    }
+
+    private static DefaultErrorHandler errorHandlerOf(ConfigurableApplicationContext consumer) {
+        var containers = consumer.getBean(KafkaListenerEndpointRegistry.class).getListenerContainers();
+        var container = (AbstractMessageListenerContainer<?, ?>) containers.iterator().next();
+        assertThat(container.getCommonErrorHandler()).as("the listener's error handler").isNotNull();
+        return (DefaultErrorHandler) container.getCommonErrorHandler();
     }
 
     private void compete(ReactiveRedisLocks rival) {
