@@ -38,7 +38,7 @@ class FlightLimitsTest {
         CompletableFuture<String> leaving = entry.get(limited);
         entry.get(limited, locks.defaults().waitAtMost(ofSeconds(1)));
         assertThat(failureOf(entry.get(limited))).isInstanceOf(LockUnavailableException.class)
-                .hasMessageContaining("maxPending");
+                .hasMessageContaining("maxPending is");
 
         leaving.cancel(true);
         virtual.pass(ofSeconds(1));
@@ -65,7 +65,7 @@ class FlightLimitsTest {
                 limited.withLock("outer", lock -> refused.asMono().then(entry.call(limited))).toFuture();
         limited.acquire("outer").subscribe();
 
-        assertThat(failureOf(entry.get(limited))).hasMessageContaining("maxPending");
+        assertThat(failureOf(entry.get(limited))).hasMessageContaining("maxPending is");
 
         assertThat(work).isCompletedWithValue("built");
     }

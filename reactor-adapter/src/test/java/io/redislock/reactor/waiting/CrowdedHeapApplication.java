@@ -73,7 +73,7 @@ final class CrowdedHeapApplication {
             garbage = new byte[garbageBytes];
             byte[] request = new byte[retainedBytes];
             call(locks, i).subscribe(value -> SERVED.incrementAndGet(), failure -> {
-                if (!(failure instanceof LockUnavailableException && failure.getMessage().contains("maxPending"))) {
+                if (!(failure instanceof LockUnavailableException && failure.getMessage().contains("are pending"))) {
                     System.out.println("unexpected=" + failure);
                 } else if (REFUSED.getAndIncrement() == 0) {
                     System.out.println("refusal=" + failure.getMessage());

@@ -73,8 +73,9 @@ public abstract class Ticket extends Deadline {
     }
 
     final void turnAway() {
-        notSent(StoreFailure.timedOut("the command was not sent: Redis has too many earlier calls left to answer to "
-                + "get to it in time", null, false, Mono.never(), Mono.empty()));
+        notSent(StoreFailure.timedOut("the command was not sent: there are too many earlier calls left to answer. "
+                + "Either Redis is slow, or calls arrive faster than this process can serve them; a lower maxPending "
+                + "refuses the excess at once", null, false, Mono.never(), Mono.empty()));
     }
 
     /** The command was answered. */

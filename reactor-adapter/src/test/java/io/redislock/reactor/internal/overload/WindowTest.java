@@ -172,6 +172,17 @@ class WindowTest {
     }
 
     @Test
+    void unsentCallNamesBothCausesAndTheRemedy() {
+        serviceNanos = SECOND / 1000;
+        Call last = burst(8000).get(7999);
+
+        time.advanceTimeBy(TIMEOUT);
+
+        assertThat(last.failure).hasMessageContainingAll(
+                "not sent", "too many earlier calls left to answer", "Redis is slow", "this process", "maxPending");
+    }
+
+    @Test
     void stallsAddUpToTheTimeoutHoweverLongTheWait() {
         serviceNanos = SECOND / 10;
         wait = Duration.ofDays(1);
@@ -247,6 +258,7 @@ class WindowTest {
     private final class Call extends Ticket {
 
         private int outcomes;
+        private Throwable failure;
         private Runnable afterAnswer = () -> { };
 
         Call() {
@@ -271,6 +283,7 @@ class WindowTest {
 
         @Override
         protected void notSent(Throwable failure) {
+            this.failure = failure;
             outcomes++;
             notSent++;
         }
