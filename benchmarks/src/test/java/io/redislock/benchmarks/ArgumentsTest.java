@@ -15,7 +15,7 @@ class ArgumentsTest {
     @ParameterizedTest
     @ValueSource(strings = {
         "uncontended", "handoff", "withlock", "processes", "wakeup", "idle", "memory", "scale", "failover", "overload",
-        "fleet", "stampede", "usingwhen"
+        "fleet", "stampede", "usingwhen", "counter", "endpoint"
     })
     void eachSuiteHasItsName(String name) {
         Arguments.Run run = (Arguments.Run) Arguments.of(name);
@@ -27,7 +27,7 @@ class ArgumentsTest {
 
     @Test
     void allIsEverySuite() {
-        assertThat(((Arguments.Run) Arguments.of("all")).suites()).hasSize(18);
+        assertThat(((Arguments.Run) Arguments.of("all")).suites()).hasSize(20);
     }
 
     @Test

@@ -98,6 +98,30 @@ class BenchmarksTest {
     }
 
     @Test
+    void fourProcessesKeepACounterExactWithEachLibrary() {
+        assertThat(benchmarks.run("counter", "--seconds", "1")).isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(12)
+                .contains("worst wait", "reactive-redis-lock", "redisson", "polling");
+    }
+
+    @Test
+    void anEndpointIsComparedWithItsUnlockedTwin() {
+        assertThat(benchmarks.run("endpoint", "--seconds", "1")).isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(14)
+                .contains("of unlocked", "p99", "reactive-redis-lock", "redisson");
+    }
+
+    @Test
+    void aSurgeMeetsBothLimits() {
+        assertThat(benchmarks.run("overload", "--only", "surge", "--seconds", "1")).isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8))
+                .contains("peak", "during, maxPending", "during, default", " 0 of 100");
+    }
+
+    @Test
     void aMistakeIsExplainedWithTheUsage() {
         assertThat(benchmarks.run("nonsense")).isEqualTo(2);
         assertThat(progress.toString(StandardCharsets.UTF_8))

@@ -10,6 +10,7 @@ import java.util.EnumMap;
 import java.util.Map;
 
 import io.lettuce.core.RedisURI;
+import io.redislock.benchmarks.clients.EndpointApplication;
 import io.redislock.benchmarks.clients.LockClient;
 import io.redislock.benchmarks.clients.LockLibrary;
 import io.redislock.benchmarks.clients.LockedApplication;
@@ -25,6 +26,7 @@ final class Contender {
     private final PrintStream answers;
     private final Map<LockLibrary, LockClient> clients = new EnumMap<>(LockLibrary.class);
     private LockedApplication application;
+    private CounterLoad counter;
 
     private Contender(String uri, PrintStream answers) {
         this.uri = uri;
@@ -65,6 +67,9 @@ final class Contender {
             case "open" -> answer("opened");
             case "contend" -> contend(client, words[2], Integer.parseInt(words[3]), Double.parseDouble(words[4]),
                     Long.parseLong(words[5]));
+            case "count" -> count(client, words[2], Integer.parseInt(words[3]), Double.parseDouble(words[4]),
+                    Long.parseLong(words[5]));
+            case "serve" -> answer("serving " + EndpointApplication.start(uri, client));
             case "call" -> answer("rate " + calls(client, library, Integer.parseInt(words[2]),
                     Boolean.parseBoolean(words[3]), Double.parseDouble(words[4])));
             case "annotated" -> answer("rate " + annotated(Integer.parseInt(words[2]), Double.parseDouble(words[3])));
@@ -81,6 +86,15 @@ final class Contender {
         Load.sleep((startNanos - System.nanoTime()) / 1e9);
         GrantLoad load = GrantLoad.on(client, key, waiters, seconds);
         answer("granted " + load.perSecond() + " " + load.worstWaitMillis());
+    }
+
+    private void count(LockClient client, String key, int callers, double seconds, long startNanos) {
+        if (counter == null) {
+            counter = new CounterLoad(uri);
+        }
+        Load.sleep((startNanos - System.nanoTime()) / 1e9);
+        CounterLoad.Turn turn = counter.run(client, key, callers, seconds);
+        answer("counted " + turn.load().perSecond() + " " + turn.load().worstWaitMillis() + " " + turn.increments());
     }
 
     /** @param hot whether all callers want one key */

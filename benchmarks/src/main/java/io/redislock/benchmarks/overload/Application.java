@@ -1,9 +1,11 @@
 package io.redislock.benchmarks.overload;
 
+import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.redislock.benchmarks.clients.LockClient;
 import io.redislock.benchmarks.clients.LockLibrary;
 import io.redislock.benchmarks.load.Load;
+import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
 import java.lang.management.ManagementFactory;
 import java.lang.management.MemoryPoolMXBean;
@@ -77,6 +79,7 @@ final class Application {
             case BOUNDED_QUEUE -> bursts().boundedQueue();
             case PERMITS_2000 -> bursts().permits(2_000);
             case PERMITS_20000 -> bursts().permits(20_000);
+            case SURGE -> surge(uri);
         }
         result("bystanders lost", bystanders.release(), "of " + BYSTANDERS);
         System.out.println(DONE);
@@ -120,6 +123,23 @@ final class Application {
         outcomes();
     }
 
+    /** Both limits get the same rates in the same JVM. The default comes last, as it may not recover. */
+    private void surge(String uri) {
+        RenewedLocks limited = new RenewedLocks.Ours(
+                ReactiveRedisLocks.builder(RedisClient.create(uri)).maxPending(Surge.MAX_PENDING).build());
+        double peak = 0;
+        for (int round = 0; round < 5; round++) {
+            for (RenewedLocks each : List.of(limited, locks)) {
+                double rate = closedLoop("peak:", key -> each.withLock(key, Mono.empty()), 256, seconds / 20.0);
+                peak = Math.max(peak, rate);
+            }
+        }
+        result("peak", peak, "successes/s");
+        Surge surge = new Surge(peak, seconds / 3.0);
+        surge.measure("maxPending", limited);
+        surge.measure("default", locks);
+    }
+
     private void burst() {
         long from = System.nanoTime();
         for (int i = 0; i < BURST; i++) {
@@ -145,11 +165,7 @@ final class Application {
 
     private void outcomes() {
         Await.within(Await.PATIENCE, () -> traffic.pending() == 0);
-        result("succeeded", traffic.succeeded.get(), "calls");
-        result("refused", traffic.refused.get(), "calls");
-        result("unsent", traffic.unsent.get(), "calls");
-        result("failed", traffic.failed.get(), "calls");
-        result("unanswered", traffic.pending(), "calls");
+        traffic.outcomes().forEach((outcome, calls) -> result(outcome, calls, "calls"));
     }
 
     private Mono<Void> call(String key) {
@@ -157,7 +173,7 @@ final class Application {
     }
 
     /** Successes per second of callers that wait for each answer. */
-    private static double closedLoop(String prefix, Function<String, Mono<?>> call, int callers, int seconds) {
+    private static double closedLoop(String prefix, Function<String, Mono<?>> call, int callers, double seconds) {
         long from = System.nanoTime();
         long successes = Flux.range(0, Integer.MAX_VALUE)
                 .takeWhile(i -> System.nanoTime() - from < seconds * 1e9)

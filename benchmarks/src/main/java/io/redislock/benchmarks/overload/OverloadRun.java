@@ -34,7 +34,7 @@ public record OverloadRun(Scenario scenario, LockLibrary library, @Nullable Rele
         try (Servers servers = new Servers(scenario)) {
             Process application = start(seconds, servers);
             CompletableFuture<Process> exit =
-                    application.onExit().orTimeout(seconds + OVERTIME_SECONDS, TimeUnit.SECONDS);
+                    application.onExit().orTimeout(scenario.duration(seconds) + OVERTIME_SECONDS, TimeUnit.SECONDS);
             // Through the handle, which leaves the output open to be read to its end.
             exit.whenComplete((ended, late) -> application.toHandle().destroyForcibly());
             try {

@@ -8,7 +8,7 @@ import java.util.Locale;
 public enum Scenario {
     FROZEN, FROZEN_CLUSTER, FROZEN_REDLOCK, FROZEN_REDLOCK_2000, SLOWED, BURST, HELD_10000, HELD_100000,
     PIPELINE_10000, PIPELINE_30000, PIPELINE_CLUSTER, PIPELINE_REDLOCK,
-    HOT_KEY, BOUNDED_QUEUE, PERMITS_2000, PERMITS_20000;
+    HOT_KEY, BOUNDED_QUEUE, PERMITS_2000, PERMITS_20000, SURGE;
 
     /** Its name on the command line and in the results. */
     public String label() {
@@ -22,6 +22,11 @@ public enum Scenario {
                     List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON);
             default -> List.of(LockLibrary.REACTIVE_REDIS_LOCK);
         };
+    }
+
+    /** About how long it takes in a run of so many seconds. A surge warms up, and then happens twice. */
+    int duration(int seconds) {
+        return this == SURGE ? 2 * seconds : seconds;
     }
 
     /** Whether it starts in a cold JVM, and also runs on an earlier release. */

@@ -3,6 +3,7 @@ package io.redislock.benchmarks.overload;
 import io.redislock.LockUnavailableException;
 import io.redislock.benchmarks.load.Load;
 import java.time.Duration;
+import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.OptionalLong;
 import java.util.Set;
@@ -61,7 +62,7 @@ final class Traffic {
     }
 
     private void count(Throwable failure) {
-        if (failure instanceof LockUnavailableException && failure.toString().contains("maxPending")) {
+        if (failure instanceof LockUnavailableException && failure.toString().contains("too many calls are pending")) {
             refused.incrementAndGet();
             return;
         }
@@ -73,6 +74,17 @@ final class Traffic {
             System.err.println("First failure of its kind: " + failure);
         }
         failed.incrementAndGet();
+    }
+
+    /** How many calls have ended in each way, and how many have not ended. */
+    Map<String, Long> outcomes() {
+        Map<String, Long> calls = new LinkedHashMap<>();
+        calls.put("succeeded", succeeded.get());
+        calls.put("refused", refused.get());
+        calls.put("unsent", unsent.get());
+        calls.put("failed", failed.get());
+        calls.put("unanswered", pending());
+        return calls;
     }
 
     long pending() {

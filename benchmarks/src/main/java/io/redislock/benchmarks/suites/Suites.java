@@ -10,10 +10,10 @@ public final class Suites {
     static final String ALL = "all";
 
     private static final List<Suite> SUITES = List.of(
-            new UncontendedSuite(), new HandoffSuite(), new WithLockSuite(), new ProcessesSuite(), new WakeupSuite(),
-            new IdleSuite(), new MemorySuite(), new ScaleSuite(), new KindsSuite(), new ReplicasSuite(),
-            new OverheadSuite(), new UsingWhenSuite(), new AnnotationSuite(), new StartupSuite(), new StampedeSuite(),
-            new FailoverSuite(), new OverloadSuite(), new FleetSuite());
+            new UncontendedSuite(), new HandoffSuite(), new WithLockSuite(), new ProcessesSuite(), new CounterSuite(),
+            new WakeupSuite(), new IdleSuite(), new MemorySuite(), new ScaleSuite(), new KindsSuite(),
+            new ReplicasSuite(), new OverheadSuite(), new UsingWhenSuite(), new AnnotationSuite(), new EndpointSuite(),
+            new StartupSuite(), new StampedeSuite(), new FailoverSuite(), new OverloadSuite(), new FleetSuite());
 
     private Suites() {}
 

@@ -1,0 +1,83 @@
+package io.redislock.benchmarks.suites;
+
+import io.redislock.benchmarks.clients.EndpointApplication;
+import io.redislock.benchmarks.clients.LockLibrary;
+import io.redislock.benchmarks.load.ContenderProcess;
+import io.redislock.benchmarks.load.HttpLoad;
+import io.redislock.benchmarks.load.Rounds;
+import io.redislock.benchmarks.results.Results;
+import io.redislock.benchmarks.results.Row;
+import io.redislock.benchmarks.results.Samples;
+import io.redislock.benchmarks.results.Setting;
+import java.util.List;
+import java.util.Map;
+import java.util.stream.IntStream;
+
+/** What a lock costs a WebFlux endpoint that is called over HTTP. */
+final class EndpointSuite implements Suite {
+
+    private static final int CONNECTIONS = 64;
+    private static final String UNLOCKED = "unlocked";
+    private static final List<String> ROUTES =
+            List.of(UNLOCKED, LockLibrary.REACTIVE_REDIS_LOCK.label(), LockLibrary.REDISSON.label());
+
+    @Override
+    public String name() {
+        return "endpoint";
+    }
+
+    @Override
+    public String description() {
+        return "a WebFlux endpoint over HTTP, unlocked, with @Locked and with Redisson: requests per second, latency";
+    }
+
+    @Override
+    public int usualSeconds() {
+        return 240;
+    }
+
+    @Override
+    public void run(Bench bench) {
+        // Half of the time warms up, a quarter finds the rates, and a quarter the latencies.
+        double turn = bench.turnSeconds(4 * ROUTES.size());
+        try (ContenderProcess service = ContenderProcess.start(bench.uri(), "512m")) {
+            service.order("serve " + LockLibrary.REDISSON);
+            int port = Integer.parseInt(service.answer("serving")[0]);
+            try (HttpLoad load = new HttpLoad(port, CONNECTIONS, EndpointApplication.VALUE)) {
+                Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.perSecond(route, 2 * turn));
+                Map<String, List<Double>> rates =
+                        Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.perSecond(route, turn));
+                addRates(bench.results(), rates);
+                double slowest = rates.values().stream().mapToDouble(Samples::median).min().orElseThrow();
+                int sustained = (int) Math.ceil(slowest / 2);
+                Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.latencies(route, sustained, turn))
+                        .forEach((route, turns) -> addLatencies(bench.results(), route, sustained, turns));
+            }
+        }
+    }
+
+    private void addRates(Results results, Map<String, List<Double>> rates) {
+        Setting setting = Setting.inFlight(CONNECTIONS);
+        List<Double> unlocked = rates.getOrDefault(UNLOCKED, List.of());
+        rates.forEach((route, turns) -> {
+            results.add(row("requests", route, setting, Samples.median(turns), "requests/s"));
+            if (!route.equals(UNLOCKED)) {
+                List<Double> ratios =
+                        IntStream.range(0, turns.size()).mapToObj(i -> turns.get(i) / unlocked.get(i)).toList();
+                results.add(row("relative requests", route, setting, Samples.median(ratios), "of unlocked"));
+            }
+        });
+    }
+
+    private void addLatencies(Results results, String route, int perSecond, List<List<Double>> turns) {
+        Setting setting = Setting.only("fixed rate");
+        List<Double> millis = turns.stream().flatMap(List::stream).toList();
+        results.add(row("arrivals", route, setting, perSecond, "requests/s"));
+        results.add(row("p50", route, setting, Samples.percentile(millis, 50), "ms"));
+        results.add(row("p99", route, setting, Samples.percentile(millis, 99), "ms"));
+    }
+
+    private Row row(String measure, String route, Setting setting, double value, String unit) {
+        return new Row(name(), measure, route, setting, value, unit, null, null);
+    }
+}
