@@ -43,7 +43,7 @@ final class CounterSuite implements Suite {
                 contenders.all(each -> each.order("open " + library), each -> each.answer("opened"));
             }
             // The first half only warms up: four JIT compilers share the processors with the load.
-            Rounds.interleaved(LIBRARIES, Bench.ROUNDS, library -> turn(contenders, counter, library, seconds));
+            Rounds.interleaved(LIBRARIES, 1, library -> turn(contenders, counter, library, 3 * seconds));
             Rounds.interleaved(LIBRARIES, Bench.ROUNDS, library -> turn(contenders, counter, library, seconds))
                     .forEach((library, turns) -> addRows(bench.results(), library, turns));
         }
