@@ -2,6 +2,7 @@ package io.redislock.spring.boot;
 
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 
 import io.lettuce.core.RedisClient;
@@ -94,7 +95,7 @@ public class RedisLockAutoConfiguration {
         return LazyInitializationExcludeFilter.forBeanTypes(ReactiveRedisLocks.class);
     }
 
-    @Configuration(proxyBeanMethods = false)
+    /** Not a {@code @Configuration}, which a component scan would pick up before there is a connection factory. */
     @ConditionalOnMissingBean(ReactiveRedisLocks.class)
     @Conditional(OnConnectionFactory.class)
     static class Locks {
@@ -106,10 +107,12 @@ public class RedisLockAutoConfiguration {
                 RedisLockProperties properties, ObjectProvider<LockListener> lockListeners,
                 ObjectProvider<ObservationRegistry> observations, LocksLifecycle lifecycle,
                 GenericApplicationContext application) {
-            LettuceSource redis = QualifiedFactory.in(application.getBeanFactory()).map(LettuceSource::ofLocksAlone)
-                    .orElseGet(() -> LettuceSource.ofApplication(
-                            connectionFactory.getObject() instanceof LettuceConnectionFactory lettuce
-                                    ? lettuce : OwnLettuce.connectionFactory(application)));
+            Optional<LettuceConnectionFactory> qualified = QualifiedFactory.in(application.getBeanFactory());
+            RedisConnectionFactory factory = qualified.isPresent() ? qualified.get() : connectionFactory.getObject();
+            StopOrder.declareOwnFactory(application.getBeanFactory(), factory);
+            LettuceSource redis = qualified.map(LettuceSource::ofLocksAlone)
+                    .orElseGet(() -> LettuceSource.ofApplication(factory instanceof LettuceConnectionFactory lettuce
+                            ? lettuce : OwnLettuce.connectionFactory(application)));
             List<LockListener> listeners = lockListeners.orderedStream().toList();
             Environment environment = application.getEnvironment();
             String defaultName = InstanceName.of(environment.getProperty("spring.application.name"));

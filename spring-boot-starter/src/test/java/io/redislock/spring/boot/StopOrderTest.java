@@ -118,6 +118,17 @@ class StopOrderTest {
 
     @ParameterizedTest
     @EnumSource
+    void workUsesAFactoryThatDependsOnABeanOfTheFirstPhaseToStop(Setup setup) {
+        String factory = setup.ownRedis ? "lockConnectionFactory" : "redisConnectionFactory";
+
+        setup.runner().withBean("credentials", Credentials.class).withInitializer(context ->
+                context.addBeanFactoryPostProcessor(beans ->
+                        beans.getBeanDefinition(factory).setDependsOn("credentials")))
+                .run(context -> finishesDuring(setup, context, factory, ConfigurableApplicationContext::close));
+    }
+
+    @ParameterizedTest
+    @EnumSource
     void beanThatInjectsTheLocksStopsBeforeThemWhateverItsPhase(Setup setup) {
         setup.runner().withBean(LastUser.class).run(context -> {
             LastUser user = context.getBean(LastUser.class);
@@ -210,6 +221,27 @@ class StopOrderTest {
             LettuceConnectionFactory factory = new LettuceConnectionFactory(server.host(), server.port());
             factory.setPhase(100);
             return factory;
+        }
+    }
+
+    /** Has the default phase. */
+    static class Credentials implements SmartLifecycle {
+
+        private boolean running;
+
+        @Override
+        public void start() {
+            running = true;
+        }
+
+        @Override
+        public void stop() {
+            running = false;
+        }
+
+        @Override
+        public boolean isRunning() {
+            return running;
         }
     }
 

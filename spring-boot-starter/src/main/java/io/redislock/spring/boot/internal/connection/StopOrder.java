@@ -23,6 +23,18 @@ import org.springframework.data.redis.connection.RedisConnectionFactory;
  */
 public record StopOrder(ConfigurableListableBeanFactory beans, String locksBean) implements SmartLifecycle {
 
+    /**
+     * Declares the dependency on the locks' own factory at once. That factory can stop before this bean does, if it
+     * depends on a bean with the default phase, such as one that renews its credentials.
+     */
+    public static void declareOwnFactory(ConfigurableListableBeanFactory beans, RedisConnectionFactory own) {
+        for (String factory : beans.getBeanNamesForType(RedisConnectionFactory.class, false, false)) {
+            if (beans.containsSingleton(factory) && own.equals(beans.getBean(factory))) {
+                beans.registerDependentBean(factory, LocksLifecycle.BEAN_NAME);
+            }
+        }
+    }
+
     @Override
     public void start() {
         // There is nothing to start.
