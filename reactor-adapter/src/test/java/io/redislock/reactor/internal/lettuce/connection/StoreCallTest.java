@@ -8,6 +8,7 @@ import io.lettuce.core.protocol.RedisCommand;
 import io.lettuce.core.resource.ClientResources;
 import io.lettuce.core.tracing.Tracing;
 import io.netty.buffer.Unpooled;
+import io.netty.util.concurrent.ImmediateEventExecutor;
 import io.redislock.internal.protocol.LockScript;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
@@ -495,7 +496,8 @@ class StoreCallTest {
 
         @SuppressWarnings("unchecked")
         private StatefulRedisConnection<String, String> connection() {
-            ClientResources resources = stub(ClientResources.class, Map.of("tracing", Tracing.disabled()));
+            ClientResources resources = stub(ClientResources.class,
+                    Map.of("tracing", Tracing.disabled(), "eventExecutorGroup", ImmediateEventExecutor.INSTANCE));
             return stub(StatefulRedisConnection.class, Map.of("getOptions", ClientOptions.create(), "isOpen", true,
                     "getResources", resources, "closeAsync", CompletableFuture.completedFuture(null)));
         }
