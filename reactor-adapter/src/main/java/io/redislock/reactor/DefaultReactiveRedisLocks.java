@@ -82,7 +82,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.defaults = settings.defaults();
         requireSupported(defaults);
         this.lowLevel = new LowLevelOperations(store, time, closing, signals, leases, table,
-                new Evictions(store, outages, table), defaults);
+                new Evictions(store, outages, table, closing), defaults);
         Disposable threads = time.threads().retain();
         this.closed = closing.close(settings.drainTimeout(), settings.closeTimeout(),
                         () -> dismiss(settings.drainTimeout()))

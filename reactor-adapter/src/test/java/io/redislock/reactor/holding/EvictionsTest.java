@@ -61,6 +61,21 @@ class EvictionsTest {
     }
 
     @Test
+    void closingWaitsForTheDeletions() {
+        store.latency(Duration.ofMillis(100));
+        for (int key = 0; key < 200; key++) {
+            store.put("key:" + key, OWNER, HOUR);
+            evict("key:" + key);
+        }
+
+        CompletableFuture<Void> closed = locks.close().toFuture();
+        virtual.pass(SECOND);
+
+        assertThat(closed).isCompleted();
+        assertThat(store.value("key:199")).isEmpty();
+    }
+
+    @Test
     void localHolderIsTold() {
         RedisLock lock = locks.acquireOrFail("key").block();
 

@@ -22,7 +22,7 @@ import reactor.core.publisher.Mono;
  * <p>An application can evict faster than Redis answers, and nothing slows it down, because it does not wait for these
  * deletions. On the connection, they would stand in front of the renewals of other locks. So only a few are in flight
  * to each server, and the other keys wait here, each once. They do not count as pending calls. A server that is
- * unreachable holds up only its own keys.
+ * unreachable holds up only its own keys. Closing waits for them all, as it does for releases.
  *
  * <p>A deletion names no owner, so it is not idempotent: a second copy can delete the next holder's lock, which costs
  * one more load. It is therefore one call of the store, which is neither repeated nor replayed as {@link Releases} are.
@@ -42,13 +42,15 @@ public final class Evictions {
     private final LockStore store;
     private final Outages outages;
     private final LeaseEvents events;
+    private final Closing closing;
     /** Of the servers that have a deletion in flight. Guarded by this object's monitor, as are the backlogs. */
     private final Map<Object, Backlog> backlogs = new HashMap<>();
 
-    public Evictions(LockStore store, Outages outages, LeaseEvents events) {
+    public Evictions(LockStore store, Outages outages, LeaseEvents events, Closing closing) {
         this.store = store;
         this.outages = outages;
         this.events = events;
+        this.closing = closing;
     }
 
     /** Sends the deletion before it returns, unless it has to wait. Returns false if it is skipped. */
@@ -61,7 +63,8 @@ public final class Evictions {
             }
             backlog.inFlight++;
         }
-        waitingFor(server).startWith(key).concatMap(this::delete, 0).subscribe();
+        Closing.Pending pending = closing.delayClose();
+        waitingFor(server).startWith(key).concatMap(this::delete, 0).doOnTerminate(pending::done).subscribe();
         return true;
     }
 
