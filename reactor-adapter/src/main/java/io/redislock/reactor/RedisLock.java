@@ -84,9 +84,10 @@ public interface RedisLock {
      *     the work begins.
      * <li>A second acquisition of an owned key waits like any other, and logs a warning. That happens when a retry
      *     follows a {@code timeout} that has dropped the grant, or a later step that has failed. If a new acquisition
-     *     still finds the lock in its way one expiry after the first did, the call releases its locks and fails. So
-     *     limit the wait with {@link LockOptions#waitAtMost} instead of {@code timeout}, and if anything follows the
-     *     grant, retry outside this method.
+     *     still finds the lock in its way one expiry after the first did, the call releases its locks and fails. It
+     *     cannot tell that for a permit while other holders have some too, and goes on waiting. So limit the wait with
+     *     {@link LockOptions#waitAtMost} instead of {@code timeout}. If anything follows the grant, retry outside this
+     *     method, and only on that step's error, or failed work would be repeated too.
      * <li>Ownership travels in the Reactor context. A cached or shared publisher within the acquisition would lose its
      *     lock when its first subscriber ends, so it must use {@code withLock}.
      * <li>It does not own the locks that are acquired by the work, or inside a scoped call such as {@code withLock} or

@@ -63,6 +63,29 @@ class UsingWhenOwnLockTest {
     }
 
     @Test
+    void readLockThatAWriterWaitsForIsGivenUpToo() {
+        CompletableFuture<String> reader =
+                run(retried(locks.acquireOrFail("a", SHORT.readLock()).delayElement(SECOND)));
+        CompletableFuture<String> writer = run(locks.acquireOrFail("a", SHORT.waitAtMost(MINUTE)));
+
+        on.pass(Duration.ofSeconds(4));
+
+        assertThat(reader).isCompletedExceptionally();
+        assertThat(writer).isCompletedWithValue("ran");
+    }
+
+    @Test
+    void callMayPollForASecondPermitForLongerThanTheExpiry() {
+        Mono<RedisLock> permit = locks.acquireOrFail("a", SHORT.permits(2).noWait());
+        RedisLock.usingWhen(permit, lock -> Mono.delay(MINUTE)).subscribe();
+        CompletableFuture<String> call = run(permit.then(retried(permit)));
+
+        on.pass(MINUTE.plus(SECOND));
+
+        assertThat(call).isCompletedWithValue("ran");
+    }
+
+    @Test
     void retryOutsideTheHelperFindsTheKeyFree() {
         AtomicInteger checks = new AtomicInteger();
         Mono<RedisLock> checked = locks.acquireOrFail("a", SHORT.noWait())

@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.composed;
 
 import io.redislock.internal.protocol.LockKey;
+import io.redislock.internal.protocol.Sharing;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.time.Log;
@@ -47,8 +48,9 @@ public final class Ownership {
 
     private static final Log LOG = Log.of(RedisLock.class);
 
-    private static final String REMEDIES = "Limit the wait with waitAtMost instead of timeout(), which can drop a "
-            + "grant. If anything follows the grant, retry outside RedisLock.usingWhen";
+    private static final String REMEDIES = "If a step after the acquisition can fail, retry outside "
+            + "RedisLock.usingWhen, on that step's error alone. Limit the wait with waitAtMost instead of timeout(), "
+            + "which can drop a lock";
 
     private static final class Owned {
 
@@ -143,12 +145,17 @@ public final class Ownership {
         }
     }
 
-    /** A permit is not in the way while other holders have some, because those may be released. */
+    /**
+     * A read lock is in the way of another, because that can only be waiting for a writer, which waits for the first.
+     * A permit is not while other holders have some: the call may want several, and those may be released.
+     */
     private @Nullable Owned inTheWayOf(Object issuer, LockKey wanted) {
         List<Owned> same = snapshot().stream().filter(each -> each.grant.issuer() == issuer
                 && each.grant.lockKey().equals(wanted) && each.grant.isAcquired()).toList();
-        return same.stream().filter(each -> !each.grant.lockKey().sharing().isShared()
-                || !wanted.sharing().isShared() || same.size() == wanted.sharing().limit()).findFirst().orElse(null);
+        Sharing sharing = wanted.sharing();
+        boolean othersHavePermits = sharing.kind() == Sharing.Kind.PERMITS && same.size() != sharing.limit()
+                && same.stream().allMatch(each -> each.grant.lockKey().sharing().kind() == Sharing.Kind.PERMITS);
+        return same.isEmpty() || othersHavePermits ? null : same.get(0);
     }
 
     private void waitsForItself(Owned blocking, String key, boolean isNew, long nowNanos) {
