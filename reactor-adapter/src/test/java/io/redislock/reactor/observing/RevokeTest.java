@@ -18,6 +18,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -36,13 +37,16 @@ class RevokeTest {
     private final SimpleMeterRegistry registry = new SimpleMeterRegistry();
     private final VirtualLocks virtual = new VirtualLocks(new MicrometerLockListener(registry));
     private final ReactiveRedisLocks locks = virtual.locks;
-    private final ReactiveRedisLocks threaded =
-            virtual.locksOn(Schedulers.fromExecutor(task -> new Thread(task).start()));
+    private final AtomicInteger running = new AtomicInteger();
+    private final ReactiveRedisLocks threaded = virtual.locksOn(Schedulers.fromExecutor(this::onNewThread));
     private final CompletableFuture<Void> begun = new CompletableFuture<>();
     private final CompletableFuture<Void> end = new CompletableFuture<>();
 
+    /** A thread that set a timer while the next test installs its virtual time would leave that test real timers. */
     @AfterEach
     void close() {
+        end.complete(null);
+        Await.until("the threads have ended", () -> running.get() == 0);
         virtual.close();
     }
 
@@ -233,6 +237,17 @@ class RevokeTest {
             begun.complete(null);
             return end.join();
         });
+    }
+
+    private void onNewThread(Runnable task) {
+        running.incrementAndGet();
+        new Thread(() -> {
+            try {
+                task.run();
+            } finally {
+                running.decrementAndGet();
+            }
+        }).start();
     }
 
     private boolean isStored(String key) {
