@@ -46,13 +46,20 @@ class RollingUpgradeTest {
         server = EmbeddedRedis.start(USER);
         client = RedisClient.create(server.uri());
         String uri = "redis://locks:secret@" + server.host() + ":" + server.port();
-        current = new PeerProcess(Version.current(), uri);
-        secondCurrent = new PeerProcess(new Version("current-2", Version.current().jars()), uri);
+        current = started(Version.current(), uri);
+        secondCurrent = started(new Version("current-2", Version.current().jars()), uri);
         PEERS.add(current);
         for (Version release : Version.releases()) {
-            PEERS.add(new PeerProcess(release, uri));
+            PEERS.add(started(release, uri));
         }
         redis = client.connect().sync();
+    }
+
+    /** One at a time, and ready to lock. Else the first test's wait would include the cold start of all these JVMs. */
+    private static PeerProcess started(Version version, String uri) throws IOException {
+        PeerProcess peer = new PeerProcess(version, uri);
+        assertThat(peer.call("increment", "app:start", "plain", 1)).isEqualTo("1");
+        return peer;
     }
 
     @AfterAll
