@@ -193,6 +193,7 @@ class UnreachableTest {
         ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder);
 
         Await.until("a command was dropped", () -> {
+            awaitAnswer(locks);
             locks.withLock(key, lock -> Mono.empty()).repeat(1).blockLast(); // from now on by plain commands
             Disconnects disconnects = Disconnects.of(client);
             FIXTURE.server().kill();
@@ -201,7 +202,10 @@ class UnreachableTest {
                     locks.acquire(FIXTURE.freshKey(), LocksFixture.PATIENT.retry(0, EXPIRY)).toFuture();
             FIXTURE.restartServer();
 
-            assertThat(Mono.fromFuture(acquiring).blockOptional(Await.PATIENCE)).isPresent();
+            // On a busy machine the call may begin when the server is known to be away, and then sends nothing.
+            Mono.fromFuture(acquiring).single()
+                    .onErrorComplete(failure -> drops.get() == 0 && failure.getMessage().contains("cannot be reached"))
+                    .block(Await.PATIENCE);
             return drops.get() > 0;
         });
     }
