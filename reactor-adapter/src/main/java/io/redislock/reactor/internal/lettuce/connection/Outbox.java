@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
 import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.protocol.CommandType;
 import io.lettuce.core.protocol.RedisCommand;
 import io.lettuce.core.tracing.TraceContext;
 import io.lettuce.core.tracing.TraceContextProvider;
@@ -37,6 +38,9 @@ import reactor.util.context.ContextView;
  *                 16    eight at a time, or at the end of the turn
  *                512    256 at a time, or at the end of the turn
  * </pre>
+ *
+ * <p>A {@code GET} does not start a write before the end of the turn. Most confirm a handoff, and the system call would
+ * delay the next holder's work, for which all other callers wait.
  *
  * <p>Lettuce gets all commands on the event loop of the connection, in the order in which they came, so none can
  * overtake another. No command is left behind: adding one either finds a pending task that will send it, or creates
@@ -149,7 +153,7 @@ public final class Outbox implements Sender {
         }
         if (replaced) {
             giveUp();
-        } else if (loop.inEventLoop()) {
+        } else if (loop.inEventLoop() && command.getType() != CommandType.GET) {
             if (!held) {
                 sendIfMany(loop);
             }

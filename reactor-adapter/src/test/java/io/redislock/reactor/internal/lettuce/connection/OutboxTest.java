@@ -113,6 +113,21 @@ class OutboxTest {
         }
     }
 
+    /** Only a command that has not been written can be withdrawn. */
+    @Test
+    void queryOnTheEventLoopWaitsForTheEndOfTheTurn() {
+        int rounds = 50;
+        for (int i = 0; i < rounds; i++) {
+            Mono<?> onTheLoop = Mono.defer(() -> {
+                store.query(KEY, TIMEOUT).subscribe().dispose();
+                return store.query(KEY, TIMEOUT);
+            });
+            assertThat(store.query(KEY, TIMEOUT).then(onTheLoop).block(Await.PATIENCE)).isNotNull();
+        }
+
+        assertThat(observer.sync().info("commandstats")).contains("cmdstat_get:calls=" + 2 * rounds + ",");
+    }
+
     @Test
     void whoIsAboutToSendSeveralHoldsNobodyElseUp() throws Exception {
         cycles(1, 1);
