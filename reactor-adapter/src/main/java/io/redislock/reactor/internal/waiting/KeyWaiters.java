@@ -10,26 +10,24 @@ import io.redislock.reactor.internal.store.Unavailable;
 import java.time.Duration;
 
 /**
- * The calls in this process that wait for one key (the waiters). This class decides when to send an {@link Attempt} (a
- * command that tries to acquire the key), and what the reply means for each waiter. An instance exists while the key
- * has a waiter or an unanswered attempt.
+ * Acquires one key for all the calls in this process that wait for it (the <i>waiters</i>). An instance exists while
+ * the key has a waiter or an unanswered command.
  *
- * <p>There is only one attempt at a time, so that a thousand waiters do not send a thousand commands. It is made for
- * the first waiter, and its reply counts for all. Each waiter still has its own retries, wait limit and command
- * timeout. A waiter may be told "busy" only if this process holds the key, another waiter is ahead of it, or Redis has
- * replied "busy" since the waiter arrived.
+ * <p>A thousand waiters should not send a thousand commands. So only one {@link Attempt} (a command that tries to
+ * acquire the key) is outstanding at a time. This class sends the attempt for the first waiter in line, and applies the
+ * reply to all waiters.
  *
- * <p><b>Terms.</b>
+ * <p>Each waiter still behaves as if it tried the key by itself, with its own retries, wait limit and command timeout.
+ * Such a try is due on arrival, at each retry, and when the wait ends. The waiter is in the state {@code AWAITING}
+ * until the try ends with the lock, "busy" or an error. After "busy", the waiter sleeps until its next try, or gives up
+ * if that try was its last.
+ *
+ * <p>A waiter should not hear "busy" about a key that it could have had. So this class reports "busy" only in these
+ * cases:
  * <ul>
- * <li><i>Awaiting</i>: a waiter needs an answer, either the lock or "busy". It needs one on arrival, at each retry, and
- *     at the end of its wait.
- * <li><i>Final</i> attempt: a waiter's last one, when {@link Waiter#mayWait} is false. "Busy" then ends the call.
- * <li><i>Additional</i> attempt: one between retries, mostly because the key has changed. It uses up no retry.
- * <li><i>Must be repeated</i>: an attempt brought neither a lock nor "busy", for example because it failed. The waiters
- *     get the result of the next attempt instead.
- * <li><i>Watched</i> key: Redis reports its changes. A waiter may then be <i>idle</i>, that is, skip its retries.
- * <li><i>Shared</i> key: it can have several holders, such as readers. One attempt may request a lease for each of
- *     several waiters.
+ * <li>This process holds the key.
+ * <li>Another waiter is ahead in line.
+ * <li>Redis has replied "busy" since the waiter arrived.
  * </ul>
  *
  * <p>After each event, the key's {@link LockEntry} calls {@link #runDueActions} while holding its monitor. So this
@@ -40,7 +38,7 @@ import java.time.Duration;
  * <ul>
  * <li>{@link WaitQueue} orders the waiters.
  * <li>{@link SingleAttemptPerKeyTracker} tracks the unanswered attempt and its timeouts.
- * <li>{@link AttemptPacer} knows whether there is a reason for an attempt.
+ * <li>{@link AttemptPacer} decides when to try a busy key again, for example because the key has changed.
  * <li>{@link CrossProcessFairness} knows whether it is this process's turn among the processes that want the key.
  * <li>{@link LocalKeyHolders} lists this process's leases on the key.
  * </ul>
@@ -73,8 +71,8 @@ final class KeyWaiters {
     }
 
     /**
-     * Records that the waiter now needs an answer: either the lock or "busy". That is the case when it arrives, after
-     * each retry delay, and when its waiting time runs out.
+     * Records that a waiting call is due to try for the lock, and is now waiting for the result of that try. A try is
+     * due when the call arrives, after each retry delay, and when its wait ends.
      */
     private void markWaiterAwaitingAnswer(Waiter waiter, long now) {
         waiter.attemptDue(now);
@@ -113,15 +111,16 @@ final class KeyWaiters {
     }
 
     /**
-     * Tries to acquire the key for the first waiter, if an attempt is due. Waiters that need an answer now are told
-     * "busy" without asking Redis, unless they can wait for the result of an attempt. Returns the time at which to run
-     * this method again.
+     * Sends a command to acquire the key for the first waiting call, if such a command is due. If no command is due or
+     * outstanding, the calls whose retry is due are told "busy" without asking Redis.
+     *
+     * @return the time at which to run this method again
      */
     private long startAttemptOrReportBusy(long now) {
         while (true) {
             Waiter first = waiters.first();
-            // Closing does not reject every waiter, so check them one by one. Code that already runs under a lock may
-            // still acquire further locks.
+            // Fail the first waiter if the library is shutting down and no longer accepts that call. Each waiter is
+            // checked separately, because shutdown at first still accepts calls from code that already holds a lock.
             if (first != null && first.isRejectedByClosing()) {
                 failWaiterAsClosed(first);
                 continue;
@@ -160,10 +159,11 @@ final class KeyWaiters {
                 rescheduleOrRejectAsBusy(first, now);
                 continue;
             }
-            // The first waiter keeps waiting, so tell the waiters behind it "busy" without asking Redis. Exception:
-            // with read locks or permits, the key may have room for several holders. So ask Redis before "busy" makes a
-            // waiter give up.
+            // The first waiter has not got the key yet, and the other waiters must not overtake it. So those whose
+            // retry is due are told "busy", normally without asking Redis.
             for (Waiter behind; (behind = waiters.awaitingBehindFirst(Nanos.NEVER)) != null;) {
+                // This waiter is about to give up, although the key may have room for it. So ask Redis now, even if
+                // another process is ahead of this one in the queue for the lock.
                 if (mustAttemptBeforeReportingBusy(behind, first, now)) {
                     startAttempt(first, now);
                     return renewalNanos;
@@ -185,21 +185,23 @@ final class KeyWaiters {
             return attemptTracker.repeatAtNanos();
         }
         if (holders.isBusyFor(first)) {
-            // Another call in this process holds the key, and its release is noticed locally. So a retry asks Redis
-            // only if the holder may have lost the key unnoticed. That is possible if Redis does not report changes of
-            // this key. It is also possible for a waiter that has just arrived, because the report may still be on its
-            // way.
+            // Another call in this process holds the key, so a retry is useful only if that holder has lost the key
+            // unnoticed. A due retry therefore goes to Redis in just two cases:
+            // - Redis sends no change notifications for this key, so a loss would go unreported.
+            // - The waiter has just arrived. The key may have been deleted just before, with the notification still on
+            //   its way.
             boolean holderMayHaveLost = pacer.isRetryDue(first) && (!entry.isWatched() || !first.hasWaited());
             return holderMayHaveLost ? now : pacer.nextAttemptAfterChangeNanos(now);
         }
         if (!first.mayWait(now)) {
-            // The waiter may not wait any longer, so this is its last attempt. Send it at once, even if the key was
-            // busy and has not changed since, or another process is ahead of this one in the queue for the lock.
+            // The waiter has run out of time or retries, so send its last attempt at once. Do so even if the key still
+            // seems busy, or another process is ahead of this one in the queue for the lock.
             return now;
         }
         if (pacer.isRetryDue(first)) {
-            // Clear the pacer's "key is busy" state now, even if other processes are ahead in the queue for the lock.
-            // Otherwise the pacer would still delay this retry when it is this process's turn.
+            // A retry is due, so forget that the key was last found busy. Do so even if this process must first wait
+            // behind other processes. Otherwise that old result would still hold back the retry once those processes
+            // are done.
             pacer.onKeyMayBeFree();
         }
         fairness.joinQueueIfNeeded(first, now);
@@ -207,11 +209,11 @@ final class KeyWaiters {
     }
 
     /**
-     * Returns whether to ask Redis before telling {@code behind}, a waiter that is not first in line, that the key is
-     * busy. Normally such a waiter is told so without asking. The exception is a waiter that is about to give up,
-     * although the key may have room for both it and {@code first}, as with two read locks.
+     * Returns whether a waiting call deserves one more request to Redis before it gives up with "busy". It does if it
+     * wants a read lock or a permit, and the key may have room for several holders.
      *
-     * <p>Redis is then asked even if another process is ahead in the queue for the lock.
+     * @param behind the call that would be told "busy"
+     * @param first the call at the head of the line, which must also want a read lock or a permit
      */
     private boolean mustAttemptBeforeReportingBusy(Waiter behind, Waiter first, long now) {
         return !behind.mayWait(now) && first.sharing().isShared() && behind.sharing().isShared()
@@ -220,8 +222,9 @@ final class KeyWaiters {
 
     private void startAttempt(Waiter first, long now) {
         if (!first.isAwaiting()) {
-            // Count this attempt, which something like a change of the key has triggered. If isAwaiting() is true, the
-            // attempt was already counted when the call arrived or its retry fell due.
+            // Add this attempt to the number of attempts that the call reports to listeners. Only an unscheduled
+            // attempt, such as one after a change of the key, is added here. A scheduled attempt was added when it fell
+            // due.
             first.countAttempt();
         }
         pacer.onAttemptStarted(first.sharing(), holders.isBusyFor(first), now);
@@ -231,17 +234,19 @@ final class KeyWaiters {
     }
 
     /**
-     * Returns whether the waiter need not wake up for its retries. That is so if the retries would send nothing to
-     * Redis anyway, and no {@code maxRetries} requires counting them.
+     * Returns whether a waiting call can sleep through its retries, because they would send nothing to Redis. A retry
+     * sends nothing if Redis reports the key's changes, and another call in this process is ahead in line or holds the
+     * key.
      */
     private boolean canSkipRetries(Waiter waiter) {
+        // A call with a limit on retries must always wake up for them, because it has to count them.
         return waiter.options.maxRetries() == Long.MAX_VALUE && entry.isWatched()
                 && (waiter != waiters.first() || holders.isBusyFor(waiter));
     }
 
     /**
-     * Schedules the next retry of an idle waiter, unless it {@link #canSkipRetries can skip its retries}. A waiter that
-     * has skipped them may need them again, for example when it becomes the first in the wait queue.
+     * Restarts the retries of a waiting call if they were suspended and are needed again. For example, a call's retries
+     * can be suspended while other calls are ahead of it, and resume when it becomes first in line.
      */
     void resumeRetriesIfNeeded(Waiter waiter, long now) {
         if (waiter.state == Waiter.State.IDLE && !canSkipRetries(waiter)) {
@@ -282,14 +287,14 @@ final class KeyWaiters {
             pacer.recordBusyReply(reply.holderRemaining(), requester.options.retryDelay(),
                     requester.sharing().isShared() || fairness.isWaitingForReaders(), now);
             if (requester.state != Waiter.State.OUTSIDE && !requester.isAwaiting()) {
-                // Tell the listeners here that the key was busy. The code below skips this waiter, because the attempt
-                // was not one of its scheduled retries. A change of the key may have triggered it, for example.
+                // Report this busy attempt to the lock listeners. The code below reports only a waiter's scheduled
+                // attempts. This attempt was unscheduled, for example a reaction to a change of the key.
                 requester.onBusyAttempt(true);
                 steps.then(requester::reportBusyAttempts);
             }
-            // A call should not fail on a free key. If the "busy" reply says that the holder has no time left, the key
-            // is free by now, so even a call's last attempt may be repeated. This happens, for example, when no client
-            // has won a Redlock majority.
+            // A "busy" reply with a remaining time of zero means that the key is free by now. So repeat even a call's
+            // last attempt, instead of failing the call on a free key. The Redlock store, for example, gives this reply
+            // when competing clients have split the servers and none has won.
             boolean freed = !requester.mayWait(now) && Duration.ZERO.equals(reply.holderRemaining());
             reportBusyToBlockedWaiters(requester, freed ? RoomForAnotherHolder.HOLDER_EXPIRED
                     : RoomForAnotherHolder.NONE, now);
@@ -319,26 +324,26 @@ final class KeyWaiters {
     }
 
     /**
-     * Reports "busy" to the waiters that need an answer and, judging by Redis's latest reply, cannot get the key.
+     * Passes "busy" on to the waiting calls that are due to try for the key, if Redis's latest reply shows that they
+     * cannot get it. Calls that might still get the key, such as further readers, normally wait for the next attempt
+     * instead.
      *
-     * <p>If the first waiter might still get the key, for example because a permit may be left, the waiters get their
-     * answer from another attempt. Exception: a waiter behind the first is told "busy" now if its call is older than
-     * one command timeout.
-     *
-     * @param capacity whether, according to the reply, the key has room for another holder like {@code requester}, such
-     *     as another reader
+     * @param requester the call for which the answered command was sent
+     * @param capacity whether, according to the reply, the key has room for another holder like {@code requester}
      */
     private void reportBusyToBlockedWaiters(Waiter requester, RoomForAnotherHolder capacity, long now) {
         for (Waiter first = waiters.first(); first != null; first = waiters.first()) {
             boolean blocked = holders.isBusyFor(first) || first.sharing().equals(requester.sharing())
                     && switch (capacity) {
                 case AVAILABLE, UNKNOWN -> false;
-                // Redis replied that the key is busy. If that reply is too old for this waiter, ask Redis again, unless
-                // the waiter has no time left.
+                // Redis replied "busy", but that reply can be outdated, for example if the command was sent before this
+                // waiter arrived. In that case ask Redis again, provided that the waiter has time left.
                 case NONE -> pacer.isBusyReplyValidFor(first) || !first.hasTimeToAskAgain(now);
                 case HOLDER_EXPIRED -> !first.hasTimeToAskAgain(now);
             };
             if (!first.isAwaiting() || !blocked) {
+                // If the first waiter cannot get the key, the waiters behind it cannot either. Otherwise they may wait
+                // for another attempt, but only until one command timeout has passed since their call began.
                 for (Waiter behind; (behind = waiters.awaitingBehindFirst(blocked ? Nanos.NEVER : now)) != null;) {
                     rescheduleOrRejectAsBusy(behind, now);
                 }
@@ -409,13 +414,13 @@ final class KeyWaiters {
     }
 
     /**
-     * Fails the waiters that are due for an attempt, with the error of an attempt that has just failed. Waiters that
-     * sleep until a later retry are not affected.
-     *
-     * <p>If the attempt asked for a fencing token and certainly had no effect, the fencing may be what failed. Waiters
-     * that want no token are then spared.
+     * Passes the error of a failed acquire command on to the other calls that are due to try for the same key now.
+     * Calls that sleep until a later retry keep waiting.
      */
     private void failWaitersDueForAttempt(Waiter requester, Throwable failure) {
+        // Redis can reject a command just because it requests a fencing token, for example if the stored token is
+        // invalid. So if such a command failed and certainly had no effect, fail only the waiters that also want a
+        // token.
         boolean onlyFenced = requester.options.isFenced() && failure instanceof StoreFailure store
                 && !store.outcomeUnknown();
         waiters.awaiting().stream().filter(waiter -> !onlyFenced || waiter.options.isFenced())

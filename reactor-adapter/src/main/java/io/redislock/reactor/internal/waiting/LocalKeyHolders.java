@@ -20,8 +20,8 @@ final class LocalKeyHolders {
     /** The leases other than the oldest. Null until a second reader or permit holder is added. */
     private @Nullable Set<HeldLease> others;
     /**
-     * Whether all holders, and not just the oldest, have been told to verify their leases since Redis last reported a
-     * change of the key.
+     * Whether every holder has been told to check in Redis that it still owns its lease. Each change notification for
+     * the key resets this flag, because a notification makes only the oldest holder check.
      */
     private boolean allChecked;
 
@@ -133,8 +133,9 @@ final class LocalKeyHolders {
         if (!allChecked) {
             checkOwnershipOfAll(steps);
         } else if (oldest != null) {
-            // All holders have already been told to verify their leases. Verify the oldest lease again anyway, because
-            // the key may have changed since then without Redis reporting it.
+            // An earlier event, such as another lost lease, has already made every holder check in Redis that it still
+            // owns its lease. The key may have been deleted after those checks. One holder is enough to detect that, so
+            // only the oldest checks again.
             steps.then(oldest::keyChanged);
         }
     }

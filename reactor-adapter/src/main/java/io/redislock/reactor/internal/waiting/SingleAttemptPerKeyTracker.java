@@ -10,13 +10,14 @@ import org.jspecify.annotations.Nullable;
  * is outstanding, however many calls wait for the key. It also finds the calls that have waited too long for a reply
  * from Redis. Not thread-safe.
  *
- * <pre>
- *   IDLE ---- begin ----> IN_FLIGHT ---- reply ----> IDLE
- *                          ^   |   +---- timeout ---> TIMED_OUT ---- late reply ----> IDLE
- *                    begin |   | failure, or lock         |
- *                          |   v acquired but unusable    |
- *                        MUST_REPEAT <---- given up ------+
- * </pre>
+ * <p>An attempt starts in the state {@code IN_FLIGHT}, and then has one of these outcomes:
+ * <ul>
+ * <li>Redis grants the lock or replies "busy". The state returns to {@code IDLE}.
+ * <li>The command fails, or no call can use the granted lock, for example because it has already expired. The waiting
+ *     calls need a new attempt, so the state becomes {@code MUST_REPEAT}.
+ * <li>The command times out, but may still run. The state is {@code TIMED_OUT} until a late reply arrives, which counts
+ *     like any other. If a reply can no longer arrive, the state becomes {@code MUST_REPEAT}.
+ * </ul>
  */
 final class SingleAttemptPerKeyTracker {
 
@@ -104,13 +105,13 @@ final class SingleAttemptPerKeyTracker {
     }
 
     /**
-     * Records that the attempt to acquire the key has failed with an error other than a timeout, and must be repeated
-     * at {@code againAtNanos}.
-     *
-     * <p>An error counts as a reply from Redis, so the waiters' command timeouts start over. The timer that checks them
-     * need not be reset: at worst it fires too early.
+     * Records that the command to acquire the key has failed with an error other than a timeout, and must be repeated
+     * at {@code againAtNanos}. The error counts as a reply from Redis, so the command timeouts of the waiting calls
+     * start over.
      */
     void onAttemptFailed(long now, long againAtNanos) {
+        // This postpones the timeouts, but the next check for timeouts can stay as scheduled. A check that comes too
+        // early fails no call, and just schedules another check.
         silentSinceNanos = now;
         state = State.MUST_REPEAT;
         attempt = null;

@@ -18,9 +18,8 @@ record WaitEnvironment(LockStore store, TimeSource clock, long originNanos, Shut
         PerSubjectThrottle dataKeyWarningLimit) {
 
     /**
-     * Creates an environment that warns about at most three keys a day that are busy and have no expiry. Such a key may
-     * hold application data instead of a lock. The warnings are limited because a single naming mistake can make locks
-     * collide with any number of data keys.
+     * Creates the record with the default limit on warnings about lock keys that may hold application data: three keys
+     * a day. Without a limit, one naming mistake could log a warning for each of countless data keys.
      */
     WaitEnvironment(LockStore store, TimeSource clock, long originNanos, ShutdownPhaseTracker shutdown,
             AdmissionControl admission, CallbackThreadChooser signals, CrossProcessQueueManager queues) {

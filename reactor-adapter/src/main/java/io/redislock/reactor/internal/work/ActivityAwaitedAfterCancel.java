@@ -11,8 +11,8 @@ import io.redislock.LocalHold;
 public interface ActivityAwaitedAfterCancel {
 
     /**
-     * Whether a cancel or the loss of the lock reached this activity while it was still running. If so, the work under
-     * the lock ends with this activity, and cannot have moved on to a later step.
+     * Whether this blocking function, coroutine or transaction was still running when it was cancelled or its lock was
+     * lost. If so, the pipeline that contains it stops here, and cannot have started a later step.
      */
     boolean wasToldToStop();
 

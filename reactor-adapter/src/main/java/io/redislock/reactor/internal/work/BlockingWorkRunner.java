@@ -13,20 +13,15 @@ import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
 
 /**
- * Runs one blocking function under a lock, as for {@code withLockCallable}. A cancel interrupts the function, but its
- * {@link WorkScope} delays the release of the lock until the function has returned.
+ * Runs one blocking function under a lock, as for {@code withLockCallable}. A cancel interrupts the function, but the
+ * lock is released only after the function has returned.
  *
- * <p><b>The function must get a thread quickly, because its lock is already held.</b> So unless the application has
- * configured a scheduler, {@link LockHolderTaskAwaitingThread} runs it on {@code boundedElastic()} or on a
- * {@link SpareThreadPool}, whichever has a thread first.
+ * <p>The lock is already held, so the function must get a thread quickly. It runs on the scheduler that the application
+ * has configured, or else on {@code boundedElastic()}. If {@code boundedElastic()} is slow to start the function, one
+ * of the library's spare threads runs it instead.
  *
- * <p><b>The function may block on a nested lock call, which needs a thread too.</b> So each level of nesting has its
- * own spare threads ({@link SpareThreadPoolRegistry}). A thread-local ({@link BlockingWorkThreadMarker}) tells a call
- * its level. {@link ThreadLocalRestoringSubscriber} hides the thread-local from unrelated subscribers that run on the
- * function's thread.
- *
- * <p>Do not use {@code subscribeOn} here. After a cancel, it returns the thread to {@code boundedElastic} as idle, so
- * the next task would queue behind a function that is still running.
+ * <p>Do not replace this class with {@code subscribeOn}. After a cancel, that operator returns the thread to
+ * {@code boundedElastic()} as idle. The next task would then queue behind a function that is still running.
  */
 final class BlockingWorkRunner<T> {
 
@@ -45,6 +40,8 @@ final class BlockingWorkRunner<T> {
         this.function = function;
         this.sink = sink;
         this.scope = Objects.requireNonNull(WorkScope.current(sink.contextView()), "scope");
+        // A blocking function may wait for a nested lock call that needs a thread too. Each level of nesting therefore
+        // has its own spare threads, or the outer functions could occupy them all and deadlock.
         this.nestingLevel = BlockingWorkThreadMarker.chooseNestingLevel(sink.contextView());
     }
 

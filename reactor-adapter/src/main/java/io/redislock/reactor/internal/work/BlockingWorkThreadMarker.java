@@ -7,11 +7,15 @@ import reactor.core.scheduler.Scheduler;
 import reactor.util.context.ContextView;
 
 /**
- * Marks the thread on which a {@link BlockingWorkRunner} runs a blocking function, so that the function's own lock
- * calls are recognized as nested. The marker is a thread-local, because those calls do not inherit the Reactor context.
+ * A thread-local marker which says that the thread is running a blocking function under a lock, as in
+ * {@code withLockCallable}. The function may request further locks, and those calls do not inherit its Reactor context.
+ * The marker tells them that they are made inside the outer lock.
  *
- * <p>{@link ThreadLocalRestoringSubscriber} copies the marker into the context of each nested call. It also hides the
- * marker while the thread runs the subscriber of an unrelated call.
+ * <p>{@link ThreadLocalRestoringSubscriber} copies the marker into the Reactor context of each such call.
+ *
+ * <p>The function's thread can also end up running another caller's subscriber, for example by releasing a lock that
+ * this caller waits for. That subscriber is not part of the function, so {@code ThreadLocalRestoringSubscriber} hides
+ * the marker while the subscriber runs.
  */
 public final class BlockingWorkThreadMarker {
 
@@ -77,9 +81,12 @@ public final class BlockingWorkThreadMarker {
     }
 
     /**
-     * Returns the blocking function that this thread is running under a lock. A thread that delivers the result of a
-     * lock call made by that function gets the same answer. Returns {@code null} if there is no such function, or if it
-     * has returned.
+     * Returns the marker of the blocking function that the current thread works for, or {@code null} if there is none
+     * or it has returned. A thread works for a function in two cases:
+     * <ul>
+     * <li>The thread is running the function.
+     * <li>The function has made a lock call, and the thread is signalling that call's subscriber.
+     * </ul>
      */
     static @Nullable BlockingWorkThreadMarker current() {
         BlockingWorkThreadMarker current = CURRENT.get();
@@ -87,12 +94,14 @@ public final class BlockingWorkThreadMarker {
     }
 
     /**
-     * Returns the {@code WorkScope} of the blocking function that is running on the current thread, or {@code null} if
-     * there is none. Unlike {@link #current}, this ignores a thread that only delivers a result to the function. Such a
-     * thread may also run unrelated code, such as other subscribers of a {@code Mono.cache}.
+     * Returns the {@code WorkScope} of the blocking function that the current thread is running under a lock, or
+     * {@code null} if there is none.
      */
     static @Nullable WorkScope scopeOfCurrentThread() {
         BlockingWorkThreadMarker current = current();
+        // Another thread also carries the function's marker while it emits the result of a lock call that the function
+        // made. Ignore that thread, because it may go on to run unrelated code, such as other subscribers of a
+        // Mono.cache.
         return current != null && current.thread == Thread.currentThread() ? current.scope : null;
     }
 

@@ -12,10 +12,10 @@ import reactor.util.context.ContextView;
  *
  * <p>Operators such as {@code withLock} write this record for the <i>engine</i>, the part of the library that acquires
  * and holds leases. They use the context because the application may put decorators in front of the engine, and a
- * decorator would drop an extra argument or interface. In return, the engine passes its {@link EngineHooks} to the
- * {@link #acquiringScope} and the {@link #multiKeyCallbacks}.
+ * decorator would drop an extra argument or interface.
  *
- * <p><b>The keys in the Reactor context.</b>
+ * <p><b>All of the library's context keys.</b> This record is only one of the entries that the library puts in a
+ * Reactor context. The following list gives an overview of those entries.
  * <ul>
  * <li>{@link WorkScope} is set by {@code withLock} for its work. Nested calls, {@code RedisLock.current} and
  *     transactions find the enclosing work there.
@@ -29,14 +29,15 @@ import reactor.util.context.ContextView;
  *     function is waiting for this call. The call must therefore not wait for that function's thread.
  * <li>{@code CallerTracingContext} is set by {@link ThreadLocalRestoringSubscriber} under a tracing agent. It holds the
  *     caller's trace, because the call's commands and signals often run while another caller's trace is current.
- * <li>{@code SingleFlight.LocksDecoratorHooks} is set by {@code ObservedLocks} and the starter for one
- *     {@code singleFlight} call. It holds what those wrappers add to the call's acquisition.
+ * <li>{@code SingleFlight.LocksDecoratorHooks} is set by {@code ObservedLocks} and the Spring Boot starter for one
+ *     {@code singleFlight} call. It holds their callbacks, such as one that observes the acquisition of the lock.
  * <li>{@code SingleFlight.SelfDeadlockDetectionKey} is set by {@code ValueLookupAndComputation} for the computation of
  *     a {@code singleFlight}. It reveals a nested call for the same key, which would wait for itself.
  * <li>{@link ExpectedLockDeletionMarker} is set by the starter's {@code SingleFlightCacheCall} for its
  *     {@code singleFlight} call. A deletion of the lock is then reported as a release, and the lease never passes
  *     directly to the next waiting call.
- * <li>{@code TimeUntilFreeResultSlot} is set by the starter's endpoint, and records when a revoked key will be free.
+ * <li>{@code TimeUntilFreeResultSlot} is set by the Actuator endpoint when it revokes a lock. The {@code revoke} call
+ *     stores in it how long the key will take to become free.
  * <li>Micrometer's observation is set for the work by {@code ObservedLock}, which is a {@link WorkContext}. It is the
  *     parent of the work's spans.
  * </ul>
@@ -80,7 +81,10 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
          */
         void attachEngine(EngineHooks engine);
 
-        /** Called when the call begins to wait for this instance's key, or gives up because that key is busy. */
+        /**
+         * Called when the key that these callbacks belong to is busy, and its acquisition starts to wait or gives up.
+         * Each key of a multi-key call has its own callbacks.
+         */
         void onWaitStarted();
 
         /**
@@ -91,14 +95,13 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
     }
 
     /**
-     * Returns the {@code CallContext} in a Reactor context, or an empty one.
-     *
-     * <p>{@link #inheritedScope} (the enclosing code that runs under a lock) is always read from the separate
-     * {@link WorkScope} entry. Merging two Reactor contexts keeps that entry, but can replace the {@code CallContext}
-     * with one from outside the lock.
+     * Returns the {@code CallContext} in a Reactor context, or an empty one. Its {@link #inheritedScope} always
+     * describes the innermost call, such as a {@code withLock}, whose work the Reactor context belongs to.
      */
     public static CallContext of(ContextView context) {
         CallContext call = Objects.requireNonNull(context.getOrDefault(CallContext.class, EMPTY));
+        // Read the enclosing work from its own context entry. The stored record may have been written outside that
+        // work, for example if it was copied in from another context with putAll.
         WorkScope work = WorkScope.current(context);
         return work == call.inheritedScope ? call
                 : new CallContext(work, call.acquiringScope, call.ownedByUsingWhen, call.multiKeyCallbacks,
@@ -125,13 +128,14 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
 
     /**
      * Whether the call comes from code that is already running under a lock, such as inside a {@code withLock}.
-     * Shutdown still accepts such calls, so that the code can finish. The lock of a leader election does not count.
+     * Shutdown still accepts such calls, so that the code can finish.
      *
-     * <p>Call this on the caller's thread: it also checks whether that thread is running a blocking function under a
-     * lock.
+     * <p>Call this on the caller's thread, because blocking code is recognized by a thread-local.
      */
     public boolean isInsideRunningWork() {
         WorkScope scope = enclosingRunningScope();
+        // Skip code that runs as an elected leader. Such code normally never ends, so shutdown does not wait for it to
+        // finish.
         while (scope != null && scope.isLeaderTerm()) {
             scope = WorkScope.innermostRunningScope(scope.outer());
         }
@@ -196,14 +200,14 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
     /**
      * Returns the Reactor context for work that runs under a lock: the caller's context plus {@code scope}, which
      * tracks whether that work is still running.
-     *
-     * <p>The work must not inherit the flag {@link #awaitedByRunningWork}. With that flag, the work's lock calls would
-     * be accepted during shutdown even after the work has ended.
      */
     static Context withWorkScope(Context caller, WorkScope scope) {
         Context unowned = withoutUsingWhenOwnership(caller);
         CallContext call = of(unowned);
         Context work = unowned.put(WorkScope.class, scope);
+        // The flag awaitedByRunningWork lets a call through during shutdown, because code under another lock needs its
+        // result. Clear the flag, or lock calls made with the new context would get through even after the work has
+        // ended.
         return call.awaitedByRunningWork
                 ? new CallContext(scope, call.acquiringScope, false, call.multiKeyCallbacks, call.hasAdmissionPriority,
                         false).storeIn(work) : work;

@@ -32,10 +32,14 @@ public record EngineHooks(TimeSource time, LongSupplier spareCallCapacity, Shutd
     }
 
     /**
-     * Returns a stand-in for use when the locks are mocks or have not been created yet. It reports no spare capacity
-     * for calls, and reports a shutdown whenever {@code closed} returns true.
+     * Returns default hooks for when the real lock implementation is missing, because it is mocked or has not been
+     * created yet.
+     *
+     * @param time the clock and timers to use
+     * @param closed tells whether to reject acquisitions because of a shutdown
      */
     public static EngineHooks withoutEngine(TimeSource time, BooleanSupplier closed) {
+        // A spare capacity of zero rejects no call. It only means that several keys are requested one at a time.
         return new EngineHooks(time, () -> 0, nested -> closed.getAsBoolean());
     }
 }

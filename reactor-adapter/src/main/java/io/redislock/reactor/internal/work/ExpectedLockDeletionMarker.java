@@ -6,19 +6,20 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * A marker in the Reactor context of an acquisition, which says that other callers may delete the lock on purpose. The
- * Spring Boot starter deletes the lock under which a cache entry is being loaded when that entry is evicted.
+ * A marker in the Reactor context of an acquisition, which says that other callers may delete the lock on purpose. For
+ * example, the Spring Boot starter loads each cache entry under a lock. Evicting the entry deletes that lock.
  *
- * <p>The holder cannot tell such an eviction from any other deletion of its key, so every deletion of a marked lock
- * counts as expected. The work still ends as it does for any lost lock, but the log, the listeners and the observations
- * report a normal release.
+ * <p>The holder cannot tell why its key was deleted, so every deletion of a marked lock counts as expected. The work
+ * still ends as it does for any lost lock. But the log, the listeners and the observations report a normal release.
  */
 public final class ExpectedLockDeletionMarker {
 
     /**
-     * An owner value that makes {@code release(key, value)} delete the lock in the background, whoever holds it. Cache
-     * evictions use it instead of a separate method, so that decorators that rewrite keys apply to them too. It is
-     * compared with {@code ==}, so an equal string from the application has no such effect.
+     * A special owner value that makes {@code release(key, value)} delete the lock in the background, whoever holds it.
+     * A cache eviction uses it to delete the lock of the entry that is being loaded.
+     *
+     * <p>The deletion goes through {@code release} because the application's decorators may rewrite the key there. A
+     * separate internal method would bypass them and delete the wrong key.
      */
     public static final String ANY_OWNER = new String("redislock:any-owner");
 
@@ -26,6 +27,7 @@ public final class ExpectedLockDeletionMarker {
     }
 
     public static boolean isAnyOwnerMarker(String value) {
+        // Compare by identity, so that an equal string from the application cannot delete the lock of another holder.
         return value == ANY_OWNER;
     }
 

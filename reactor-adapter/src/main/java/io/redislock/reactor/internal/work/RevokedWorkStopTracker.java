@@ -6,15 +6,16 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Tracks whether the work under a lock has really stopped after the lock was revoked (taken from its holder on
- * request).
+ * Tracks whether the work (the application's code under a lock) has really stopped after the lock was revoked. To
+ * revoke a lock is to cancel its work from outside, so that the key becomes free.
  *
- * <p>A revocation cancels the work, but the key is renewed until the release, to protect a slow commit. The release
- * deletes the key only if all work under the lock is known to have stopped. Otherwise the key is left to expire, as are
- * the other keys of the same call.
+ * <p>Cancelled work can keep running for a while, for example to finish a slow database commit. So the library keeps
+ * renewing the key until it releases the lock on behalf of the work. That release deletes the key only if the work is
+ * known to have stopped. Otherwise the key is left to expire. If the work holds several keys, this applies to all of
+ * them.
  *
- * <p>Only an {@link ActivityAwaitedAfterCancel} (a blocking function, a coroutine or a transaction) reports that it has
- * stopped. A cancelled publisher does not.
+ * <p>Only a blocking function, a coroutine or a transaction reports that it has stopped (see
+ * {@link ActivityAwaitedAfterCancel}). A cancelled publisher gives no such signal.
  *
  * <p>{@link WorkScope} extends this class to save one object per call.
  */
@@ -59,9 +60,11 @@ public abstract class RevokedWorkStopTracker {
     }
 
     /**
-     * Returns whether revoking the lock is known to have stopped the work under it. This requires that a blocking
-     * function, coroutine or transaction kept running from the revocation until it was told to stop. If it finished
-     * sooner, the work may have gone on to its next step.
+     * Returns whether revoking the lock is known to have stopped the pipeline that runs under it.
+     *
+     * <p>The cancel arrives a moment after the revocation. In that gap, the current step (a blocking function,
+     * coroutine or transaction) may finish, and the next step may start. So the result is true only if a step ran from
+     * the revocation until the cancel.
      */
     public boolean wasStoppedByRevocation() {
         List<ActivityAwaitedAfterCancel> revoked = activitiesAtRevocation;
