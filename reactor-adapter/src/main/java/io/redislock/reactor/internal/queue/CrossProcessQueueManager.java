@@ -37,9 +37,10 @@ public final class CrossProcessQueueManager {
      */
     private static final int MAX_NODES = 1024;
     /**
-     * Separates the ID of an entry in a lock's queue of processes from the rank at its end, as in {@code <id>/5}. If
-     * the process waits for a semaphore, the rank is that semaphore's number of permits. For other locks, it is zero.
-     * Older versions of the library write no rank. They can still share the queue, because they do not parse IDs.
+     * Precedes the number at the end of a queue entry's ID, as in {@code <id>/5}. The number is the permit limit of the
+     * semaphore that the queued process waits for, or zero for other locks.
+     *
+     * <p>Older versions of the library omit the number. They can use the same queue, because they never parse IDs.
      */
     private static final char RANK_SEPARATOR = '/';
     private static final int MAX_RECENT_KEYS = 1024;
@@ -110,12 +111,13 @@ public final class CrossProcessQueueManager {
         if (queue == null || !failureBackoff.hasLastTryFailed()) {
             return queue;
         }
-        // The last queue command failed, so use no queue until a test command succeeds. The test uses the tail key,
-        // whose name is constant: if the ACL denies it, repeated tests do not fill ACL LOG. Calling onFailure() in
-        // advance starts a pause, so that other callers do not send tests too.
+        // The last queue command failed, so use no queue until a test command succeeds. Start the next backoff pause
+        // before sending the test, so that other callers do not send tests too.
         failureBackoff.onFailure();
-        // The caller holds the Java monitor that guards the key's local state, and no command should be sent under that
-        // monitor. So the command is sent from the timer thread.
+        // Send the test command from the timer thread, because the caller holds a Java monitor, under which no command
+        // should be sent.
+        // Always test the same Redis key of this lock. If the ACL denies access, Redis then merges the repeated denials
+        // into one ACL LOG entry.
         time.schedule(() -> queue.renewIfExists(tailKey(key))
                 .subscribe(exists -> failureBackoff.onSuccess(), this::backOffFromQueueing), Duration.ZERO);
         return null;

@@ -10,12 +10,13 @@ import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 
 /**
- * The place of this process in the queue of processes that wait for one key. The queue is a CLH queue: each process
- * watches only the process directly ahead of it. The queue only decides who tries to acquire the lock next. After any
- * failure, this process assumes that it is first in the queue. That can upset the order, but never breaks mutual
- * exclusion.
+ * The place of this process in the queue of processes that wait for one lock. Each process watches only the process
+ * directly ahead of it, as in a CLH queue.
  *
- * <p>In Redis, the queue consists of a tail key and one key for each node (each place in the queue):
+ * <p>The queue only decides which process tries to acquire the lock next. After any failure, this process assumes that
+ * it is first in the queue. That can upset the order, but never breaks mutual exclusion.
+ *
+ * <p>Each place in the queue is called a node. Redis stores one key for each node, and one tail key:
  * <pre>
  *   tail key              holds the ID of the node that joined last
  *   node key: "waiting"   the process waits, and keeps renewing the key
@@ -23,11 +24,6 @@ import reactor.core.publisher.Mono;
  *   node key: an ID       the process gave up before its turn: the one behind it waits for the node with that ID
  *   node key is absent    the process is dead: the one behind it is now first
  * </pre>
- *
- * <p>Reading an absent node key would leak memory on the server: Redis's client tracking remembers each read until the
- * key changes, and that key would never change again. So a process does not delete its node key, but sets it to
- * "passed" and lets it expire. A process that still finds a node key absent writes that key once, which makes Redis
- * forget the read.
  *
  * <p>Commands and callbacks run outside this object's monitor.
  */
@@ -38,17 +34,20 @@ public final class ProcessQueueNode {
     private static final String WAITING = ProcessQueueStore.WAITING;
     private static final String PASSED = "passed";
     /**
-     * How often to poll the key of the process ahead in the queue, if Redis reports no change. That key expires if its
-     * process dies, but Redis reports expiries late.
+     * How often to check that the process ahead in the queue is still alive. A live process renews its Redis key every
+     * second, and the key expires 2.4 seconds after the last renewal. Redis reports expiries late, so this process
+     * polls the key.
      *
-     * <p>The value is 1.25 seconds. The first poll thus sees the renewal by a live process (every second), and the
-     * second poll comes just after the key of a dead process has expired (2.4 seconds).
+     * <p>The interval is 1.25 seconds, so that the second poll, at 2.5 seconds, comes just after a dead process's key
+     * has expired.
      */
     private static final Duration REREAD_DELAY = ProcessQueueStore.RENEWAL_PERIOD.multipliedBy(5).dividedBy(4);
     /**
-     * How many reads of a watched key may find it unchanged in one renewal period. After that, this process ignores
-     * Redis's change notifications and polls the key. This prevents a busy loop: when Redis's table for client tracking
-     * overflows, every read triggers another notification.
+     * Limits how many times per second a change notification makes this process read the key of the process ahead in
+     * the queue. Beyond the limit, this process polls instead.
+     *
+     * <p>The limit prevents a busy loop. When Redis's client tracking table overflows, each read causes a false
+     * notification, which causes another read.
      */
     private static final int MAX_IMMEDIATE_READS = 10;
     private static final Duration POLL_INTERVAL = ProcessQueueStore.RENEWAL_PERIOD.dividedBy(MAX_IMMEDIATE_READS);
@@ -184,6 +183,8 @@ public final class ProcessQueueNode {
         String predecessorKey = CrossProcessQueueManager.nodeKey(key, predecessorId);
         store.readNode(predecessorKey).flatMap(result -> {
             updatePositionFromPredecessorValue(result.reply().orElse(PASSED));
+            // If the key is absent, write it once with a short expiry, to avoid a memory leak in Redis. Client tracking
+            // remembers each key that was read until the key changes, and this key would never change again.
             return result.reply().isPresent() ? Mono.empty() : store.getAndSet(predecessorKey, PASSED);
         }).subscribe(null, this::reportFailureAndAssumeFirst);
     }
@@ -254,13 +255,15 @@ public final class ProcessQueueNode {
     private void announceDeparture(@Nullable String predecessorId) {
         renewalTimer.dispose();
         rereadTimer.dispose();
-        // Mark this node as having left the queue. If the tail key still names this node as the last in the queue,
-        // also: (1) If a node is ahead of this one, make that node the tail. Otherwise the next process to join could
-        // skip it. (2) If this node was first and the previous node was also this process's, delete the tail. Otherwise
-        // this process would later mistake the tail for a sign that other processes are waiting.
+        // Tell the process behind this one that this process has left the queue. Overwrite this process's Redis key
+        // rather than delete it: a later read of an absent key would leak memory in Redis's client tracking.
         Mono.whenDelayError(
                         store.setAndNotify(CrossProcessQueueManager.nodeKey(key, id),
                                 predecessorId == null ? PASSED : predecessorId),
+                        // If this entry is the last in the queue, update the tail key, which names the last entry:
+                        // - If another entry still waits ahead, name that entry, so that newcomers wait behind it.
+                        // - If the queue is now empty and this process made the last two entries, delete the key. This
+                        //   process would otherwise take the leftover key as a sign that others are waiting.
                         predecessorId != null || lastJoinerWasLocal
                                 ? store.compareAndSet(CrossProcessQueueManager.tailKey(key), id, predecessorId)
                                 : Mono.empty())

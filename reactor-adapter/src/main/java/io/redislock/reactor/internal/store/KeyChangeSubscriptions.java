@@ -12,21 +12,20 @@ import reactor.core.Disposable;
 import reactor.core.Disposables;
 
 /**
- * Reports changes of keys through Pub/Sub on one connection, as a substitute for client tracking. Each key has a
- * channel, to which this process subscribes when it finds the key busy.
+ * Reports changes of keys through Pub/Sub on one connection, as a substitute for client tracking. Each key has its own
+ * channel. This process subscribes when it finds the key busy, for example when it tries to acquire a lock that is
+ * held.
  *
- * <p>This process unsubscribes if it has not read the key between two messages. Of the processes that queue for a lock,
- * only the first keeps reading the key, so the others are not notified of every release.
+ * <p>Each message normally makes this process check the key again. If a second message arrives before a check has found
+ * the key busy again, this process unsubscribes. This saves messages when processes queue for a lock: only the first in
+ * line keeps checking, so the others are not told of every release.
  *
  * <pre>
  *   key is busy --> SUBSCRIBING --confirmed--> SUBSCRIBED --no longer needed--> UNSUBSCRIBING --confirmed--> removed
  * </pre>
  *
- * <p>Messages can be missed while SUBSCRIBING or UNSUBSCRIBING. So when Redis confirms either step, the key is reported
- * as changed. After UNSUBSCRIBING, this is done only if the key was found busy since the last message.
- *
- * <p>A key has at most one unconfirmed command. That keeps its commands in order, although they are sent outside the
- * monitor.
+ * <p>{@code SUBSCRIBE} and {@code UNSUBSCRIBE} are sent outside this object's monitor, so they could overtake each
+ * other. To prevent that, a key's next command is sent only after Redis has confirmed the previous command.
  */
 public final class KeyChangeSubscriptions {
 
@@ -50,8 +49,8 @@ public final class KeyChangeSubscriptions {
 
         private State state = State.SUBSCRIBING;
         /**
-         * Whether this process has found the key busy since the last Pub/Sub message about the key. If so, it still
-         * wants to hear of the next change.
+         * Whether this process still wants the next Pub/Sub message about the key. Set when this process checks the key
+         * and has to go on waiting. Cleared when a message reports another process's change.
          */
         private boolean busySinceLastMessage;
         private long lastReadNanos;
@@ -157,19 +156,21 @@ public final class KeyChangeSubscriptions {
     }
 
     public void markSubscribedAndReportChange(String key) {
+        // Report the key as changed, because a message may have been missed before Redis confirmed the subscription.
         if (tryTransition(key, State.SUBSCRIBING, State.SUBSCRIBED)) {
             watcher.changed(key);
         }
     }
 
     /**
-     * Handles a Pub/Sub message that a key has changed. Tells {@code watcher} if this process has found the key busy
-     * since the previous message. Otherwise unsubscribes, because this process has stopped reading the key.
+     * Handles a Pub/Sub message that a key has changed, by notifying the waiters in this process or by unsubscribing
+     * from the key's channel.
      *
-     * @param isOwnChange whether this process made the change. Such a change is never reported, and ends the
-     *     subscription unless a caller in this process waits for the key.
+     * @param isOwnChange whether this process made the change, in which case the waiters are not notified
      */
     public void reportChangeOrUnsubscribe(String key, boolean isOwnChange) {
+        // Pass on another process's change only if this process has checked the key since the previous message, and had
+        // to go on waiting. Without such a check, this process no longer needs the messages, and unsubscribes.
         if (!isOwnChange && tryClearBusySinceMessage(key)) {
             watcher.changed(key);
         } else if (!isOwnChange || !watcher.isAwaited(key)) {
@@ -186,6 +187,8 @@ public final class KeyChangeSubscriptions {
         synchronized (this) {
             ended = byKey.remove(key);
         }
+        // A message may have been missed while the subscription was ending. So report the key as changed if this
+        // process was still waiting for a change.
         if (ended != null && ended.busySinceLastMessage) {
             watcher.changed(key);
         }
@@ -232,13 +235,14 @@ public final class KeyChangeSubscriptions {
     }
 
     /**
-     * Unsubscribes from the keys that no caller waits for and that were not read within
-     * {@link ProcessQueueStore#KEY_LIFETIME}. While this process queues for a lock, it rereads the queue entry ahead of
-     * its own often enough to stay subscribed to that entry.
+     * Unsubscribes from the channel of each idle key. A key is idle if no caller waits to acquire it and this process
+     * has not read it within {@link ProcessQueueStore#KEY_LIFETIME}.
      */
     private void unsubscribeIdleKeys() {
         List<String> idle;
         synchronized (this) {
+            // A process that queues for a lock also watches the Redis key of the process ahead of it. It reads that key
+            // often enough to keep the subscription from counting as idle.
             long now = time.nanoTime();
             idle = byKey.entrySet().stream()
                     .filter(each -> now - each.getValue().lastReadNanos > ProcessQueueStore.KEY_LIFETIME.toNanos())

@@ -22,10 +22,11 @@ import reactor.core.publisher.Mono;
 public final class OutageReporter {
 
     /**
-     * The kinds of call, ordered by how healthy Redis must be for them to succeed. An outage ends only when a call of
-     * the highest failed kind, or of a higher kind, succeeds. For example, a Redis that is out of memory fails a
-     * {@code WRITE}. It can still answer an {@code ATTEMPT} to acquire a lock with "busy", but that does not end the
-     * outage.
+     * The kinds of call to Redis, from the least to the most demanding. An outage ends only with a success that is at
+     * least as demanding as every call that has failed.
+     *
+     * <p>For example, a Redis that is out of memory fails a {@code WRITE}. It can still answer an {@code ATTEMPT} to
+     * acquire a lock with "busy", so that answer does not prove recovery.
      */
     public enum CallKind { QUERY, RENEW_OR_RELEASE, ATTEMPT, WRITE }
 

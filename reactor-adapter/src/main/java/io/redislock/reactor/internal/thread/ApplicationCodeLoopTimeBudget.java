@@ -19,8 +19,8 @@ public final class ApplicationCodeLoopTimeBudget {
 
     private static final long BUDGET_NANOS = Duration.ofMillis(50).toNanos();
     /**
-     * If {@code usedNanos} is at most this value, it is carried over to the loop's next iteration instead of being
-     * reset. A reset costs an extra task on the event loop.
+     * The time that application code must use on the event loop before the count of used time is reset. Each reset
+     * costs an extra task on the loop, so smaller amounts carry over to the next iteration.
      */
     private static final long NEGLIGIBLE_NANOS = Duration.ofMillis(1).toNanos();
 

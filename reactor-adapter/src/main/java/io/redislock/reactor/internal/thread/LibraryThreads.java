@@ -11,19 +11,21 @@ import reactor.core.scheduler.Schedulers;
 
 /**
  * The library's own threads, shared by all locks in the process. Reactor's shared schedulers are not used, because any
- * code in the application can occupy them, and a late timer lets work outlive its lease.
+ * application code can keep them busy. A timer could then fire late, and work would go on running after its lock has
+ * expired.
  *
  * <pre>
- *   redislock-timer         renewals, retries and timeouts
- *   redislock-timer-expiry  the ends of leases, and every step up to starting the handlers of a loss
- *   redislock-loss          the handlers of a loss: cancelling the work, subscribers of lost(), listeners
- *   redislock-signal        signals that arise on a timer, because the timers never run the application's code
- *   redislock-overflow      signals that an event loop has no time for, see {@link ApplicationCodeLoopTimeBudget}
- *   redislock-connect       the steps of connecting that may block
- *   redislock-log           log lines, see {@link AsyncLogger}
+ *   redislock-timer         runs renewals, retries and timeouts
+ *   redislock-timer-expiry  detects expired locks, and passes the handlers of any lost lock to redislock-loss
+ *   redislock-loss          handles a lost lock: cancels the work, and calls listeners and subscribers of lost()
+ *   redislock-signal        delivers a timer's results, such as timeout errors, so that timers run no application code
+ *   redislock-overflow      delivers results to the application when an event loop has no time left for them
+ *   redislock-connect       runs the steps of connecting that may block
+ *   redislock-log           writes log lines
  * </pre>
  *
- * <p>There are two timers because the first can fall behind by seconds when thousands of calls time out at once.
+ * <p>Expiry has its own timer, because {@code redislock-timer} can fall seconds behind when thousands of calls time out
+ * at once.
  *
  * <p>Each thread starts on first use. Once all instances of {@code ReactiveRedisLocks} are closed, each thread ends as
  * soon as it has no task left.
@@ -31,9 +33,10 @@ import reactor.core.scheduler.Schedulers;
 public final class LibraryThreads implements InlineOrOffloadExecutor {
 
     /**
-     * How often the pool that runs the handlers of a lost lock checks whether it needs more threads. A lease ends
-     * locally a little before its key expires in Redis, to allow for clock drift: 12 ms earlier for a lease of one
-     * second. The handlers should start within that margin, so this interval is only a fraction of it.
+     * How often the pool that runs the handlers of a lost lock checks whether it needs more threads.
+     *
+     * <p>The interval is short because the handlers should start before another process can take the lock. The library
+     * declares an expiring lock lost only just before Redis frees it: 12 ms before, for a one-second lease.
      */
     private static final Duration LOSS_POOL_CHECK_INTERVAL = Duration.ofMillis(2);
     /**

@@ -16,19 +16,18 @@ import reactor.core.scheduler.Schedulers;
  * unless the {@code retained} condition keeps it alive. The scheduler never rejects a task, and disposing a task never
  * interrupts it.
  *
- * <p>{@code Schedulers.newSingle} is not used, because a scheduler factory can replace it, and its tasks run the
- * application's schedule hooks. An executor with an idle timeout is not used either, because BlockHound would report
- * its timed wait.
- *
- * <p>A task may serve many callers, so it must not inherit the trace of the caller that has scheduled it. Tracing
- * agents instrument the JDK's executors to pass the trace on to all tasks except periodic ones. So each task is
- * scheduled as periodic, and cancels itself on its first run.
+ * <p>The two obvious alternatives do not fit:
+ * <ul>
+ * <li>{@code Schedulers.newSingle} would let application code run on the library's timers, through Reactor's schedule
+ *     hooks or a custom scheduler factory.
+ * <li>An executor with an idle timeout makes a timed wait, which BlockHound would report as blocking.
+ * </ul>
  */
 public final class OnDemandThreadScheduler implements Scheduler {
 
     /**
-     * A dummy period. One-time tasks are scheduled as periodic, because tracing agents do not pass the caller's trace
-     * on to periodic tasks. The value has no effect, because each task cancels itself on its first run.
+     * A dummy period, for scheduling a one-time task as a periodic task. The value has no effect, because the task
+     * cancels itself on its first run.
      */
     private static final long UNUSED_PERIOD = 1;
 
@@ -55,6 +54,9 @@ public final class OnDemandThreadScheduler implements Scheduler {
             executor.setRemoveOnCancelPolicy(true);
         }
         OneShotTask oneShot = new OneShotTask(task);
+        // The task may serve many callers, so it must stay out of the current caller's trace. Tracing agents pass that
+        // trace on to one-time tasks, but not to periodic tasks. So schedule the task as periodic; it cancels itself on
+        // its first run.
         oneShot.future = executor.scheduleWithFixedDelay(oneShot, delay, UNUSED_PERIOD, unit);
         return oneShot;
     }

@@ -4,12 +4,15 @@ import java.time.Duration;
 import reactor.util.retry.Retry;
 
 /**
- * Decides when to retry an optional feature that has failed, such as client tracking. Every fallback in the library
- * uses such a timer, so that no fallback is permanent. The pause doubles with each failure, up to a maximum, and a
- * success resets it.
+ * Decides when to retry an optional feature that has failed, such as client tracking. The library works without the
+ * feature for a pause and then tries again, so that no failure disables a feature for good. The pause doubles with each
+ * failure, up to a maximum, and a success resets it.
  *
- * <p>A feature whose retry needs a command of its own uses {@link #asRetrySpec}. A feature that can be retried as part
- * of the next call checks {@link #isPaused}.
+ * <p>There are two ways to use this class:
+ * <ul>
+ * <li>To resend a failed command after each pause, pass {@link #asRetrySpec} to {@code retryWhen}.
+ * <li>To retry as part of a later call, check {@link #isPaused} before using the feature.
+ * </ul>
  */
 public final class FailedFeatureRetryBackoff {
 

@@ -17,9 +17,8 @@ import reactor.util.retry.RetryBackoffSpec;
  * random seed determines everything that happens in a run.
  *
  * <p>In production, timers run on the library's own threads. When a timer produces a result for the application, such
- * as a timeout error, another thread delivers that result. {@code InMemoryLocks} and the simulation use other timers,
- * and deliver results without switching threads. When a test causes the loss of a lock, {@code InMemoryLocks} tells the
- * holder on the test's own thread (see {@code SameThreadLossNotifyingTimeSource}).
+ * as a timeout error, another thread delivers that result. The time sources for tests deliver results without switching
+ * threads.
  */
 public interface TimeSource extends LeaseClock {
 
@@ -35,7 +34,7 @@ public interface TimeSource extends LeaseClock {
     }
 
     /**
-     * Returns the scheduler for the engine's timers, which must not run the application's code. Do not store the
+     * Returns the scheduler for the library's timers, which must not run the application's code. Do not store the
      * result, because Reactor's schedulers can be replaced, for example by virtual time.
      */
     Scheduler timerScheduler();

@@ -15,12 +15,13 @@ import reactor.util.context.ContextView;
  * thread. For example, the thread that releases A's lock also acquires it for B. Without the snapshot, B's command
  * would appear in A's trace.
  *
- * <p>The snapshot is a task that the agent has wrapped in its {@code Schedulers.onScheduleHook}. The wrapper restores
- * the caller's trace each time the task runs, so this class needs no dependency on the agent. The agent's hook for
- * operators would not do: it restores a trace only during a signal, and cannot restore "no trace".
+ * <p>This class needs no dependency on the agent. Through {@code Schedulers.onScheduleHook}, an agent wraps any task so
+ * that the task runs in the trace that was current at the wrapping. To take a snapshot, this class has the agent wrap a
+ * task that runs whatever code it finds in a thread-local. To run code in the trace later, this class puts the code in
+ * that thread-local and runs the wrapped task.
  *
- * <p>Run the task only on a connection's event loop, or on the scheduler configured for the locks. Some wrappers clear
- * their thread-locals afterwards, which would erase the trace of an application's thread.
+ * <p>Restore a snapshot only on a connection's event loop, or on the scheduler configured for the locks. Some agents
+ * clear the thread's trace after the wrapped task, so an application's thread would lose its own trace.
  */
 public final class CallerTracingContext {
 
@@ -32,15 +33,15 @@ public final class CallerTracingContext {
     private static final ThreadLocal<@Nullable Runnable> PENDING_STEP = new ThreadLocal<>();
     private static final Runnable STEP_RUNNER = () -> {
         runPendingStep();
-        // Mark that the step did not throw. If runInTrace catches an exception, null in PENDING_STEP means that the
-        // step threw it. Any other value means that the tracing agent did.
+        // Record that the code passed to runInTrace has returned normally, by storing a no-op. runInTrace then knows
+        // that any later exception comes from the tracing agent's wrapper, and only logs it.
         PENDING_STEP.set(() -> { });
     };
     private static final AtomicBoolean AGENT_DETECTED = new AtomicBoolean();
 
     /**
-     * Stands for "no trace". A call without a trace of its own uses it, to stay out of other callers' traces. Null
-     * until a tracing agent is detected. It is captured on a library thread, because such a thread has no trace.
+     * A snapshot of "no trace", or {@code null} until a tracing agent is detected. An untraced call uses this snapshot.
+     * Otherwise its commands, when sent from another caller's thread, would appear in that caller's trace.
      */
     private static volatile @Nullable CallerTracingContext emptyContext;
 
@@ -57,6 +58,7 @@ public final class CallerTracingContext {
     public static @Nullable CallerTracingContext capture() {
         CallerTracingContext current = ofCurrentThread();
         if (current != null && !AGENT_DETECTED.get() && AGENT_DETECTED.compareAndSet(false, true)) {
+            // Take the snapshot of "no trace" on one of the library's own threads, because those threads have no trace.
             LibraryThreads.INSTANCE.runOnOtherThread(() -> emptyContext = ofCurrentThread());
         }
         return current;
@@ -64,6 +66,8 @@ public final class CallerTracingContext {
 
     private static @Nullable CallerTracingContext ofCurrentThread() {
         try {
+            // Capture the trace through the tracing agent's schedule hook. The hook that agents put on Reactor's
+            // operators would not do: it restores a trace only during a signal, and cannot restore "no trace".
             Runnable wrapped = Schedulers.onSchedule(STEP_RUNNER);
             return wrapped == STEP_RUNNER ? null : new CallerTracingContext(wrapped);
         } catch (RuntimeException thrown) {
@@ -80,8 +84,8 @@ public final class CallerTracingContext {
      */
     public static @Nullable CallerTracingContext of(ContextView context) {
         CallerTracingContext own = context.getOrDefault(CallerTracingContext.class, null);
-        // Return emptyContext (the "no trace" snapshot) only while a tracing agent is active. The field stays set after
-        // the agent has stopped, but ofCurrentThread() then returns null.
+        // A call without a trace gets the snapshot of "no trace" while a tracing agent is active, and null otherwise.
+        // An agent can stop at any time, so ofCurrentThread() checks that an agent is still active.
         return own != null || emptyContext == null || ofCurrentThread() == null ? own : emptyContext;
     }
 

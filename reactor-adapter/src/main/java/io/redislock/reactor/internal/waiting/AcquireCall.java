@@ -146,8 +146,7 @@ abstract class AcquireCall {
     }
 
     /**
-     * Returns the error for a call that wants a permit on a key that is held as an ordinary lock or a read lock, or the
-     * other way round.
+     * Returns the error for using one key both as a semaphore and as an ordinary lock or read lock.
      */
     IllegalStateException incompatibleKindError() {
         return new IllegalStateException("The key " + WireText.shown(key.name())
@@ -242,9 +241,9 @@ abstract class AcquireCall {
     void signalUnavailable(Throwable reason) {
         Throwable failure = Unavailable.unavailable(key, reason);
         dispatchSignal(() -> {
-            // "kind" decides what ends the logged outage: even a "busy" reply for ATTEMPT, only a successful write for
-            // WRITE. An exception with a cause gets WRITE, because the cause may be "out of memory", and a server that
-            // is out of memory can still reply "busy".
+            // Log the failure as an outage, which lasts until a later call shows that Redis has recovered. If the
+            // failure has a cause, require a successful write as proof. The cause may be "out of memory", and Redis can
+            // then still reply that a lock is busy.
             CallKind kind = reason.getCause() == null ? CallKind.ATTEMPT : CallKind.WRITE;
             environment.signals().outages().onFailure(kind, key.name(), reason);
             if (failure instanceof LockUnavailableException unavailable) {

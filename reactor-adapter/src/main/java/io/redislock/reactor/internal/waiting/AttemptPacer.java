@@ -19,13 +19,13 @@ import org.jspecify.annotations.Nullable;
 final class AttemptPacer {
 
     /**
-     * The kind of lock (exclusive, read or permit) for which the key is presumed busy, or {@code null} if the key may
-     * be free. The key is presumed busy as soon as an attempt to acquire it begins, before Redis replies.
+     * The kind of lock (exclusive, read or permit) that this process last requested and assumes to be unavailable. It
+     * is {@code null} if the key may be free, so that a new attempt is worthwhile.
      */
     private @Nullable SharingMode busyFor;
     /**
-     * Whether a change of the key has been reported. Reset to false when an attempt to acquire the key begins, and
-     * again if the attempt succeeds.
+     * Whether the lock's state in Redis may have changed since the last attempt to acquire it began, for example
+     * through a release. Such a change makes another attempt worthwhile.
      */
     private boolean keyChanged;
     private boolean pollDue;
@@ -58,8 +58,8 @@ final class AttemptPacer {
     }
 
     /**
-     * Returns whether a waiting call is due to try the key again. Normally only the first call in line counts. While
-     * this process has to poll the key, the calls behind it count too; see {@link #onLaterWaiterRetryDue}.
+     * Returns whether the first call in line is due to try for the lock again. If Redis does not report changes of the
+     * key, also returns true when a call further back has asked for a retry.
      */
     boolean isRetryDue(Waiter first) {
         return first.isAwaiting() || pollDue;
@@ -126,8 +126,9 @@ final class AttemptPacer {
         attemptedAfterChange = keyChanged;
         attemptedWhileHeldLocally = heldLocally;
         keyChanged = false;
-        // Mark the key as busy now, not when Redis replies "busy". A holder in this process may release the key in
-        // between, which clears busyFor to trigger another attempt. The outdated reply must not undo that.
+        // Assume already that this attempt will find the lock busy, instead of recording that when Redis replies. This
+        // process may release the lock before the reply arrives. An outdated "busy" reply must not overwrite the news
+        // that the lock is free.
         busyFor = wanted;
     }
 
@@ -147,6 +148,8 @@ final class AttemptPacer {
      */
     void recordBusyReply(@Nullable Duration remaining, Duration retryDelay, boolean shared, long now) {
         long endNanos = remaining == null ? Nanos.NEVER : Nanos.addCapped(now, remaining);
+        // Guess from the key's expiry time whether the lock has a new holder. Ignore a difference of up to 2 ms as
+        // measuring error. A renewal also moves the expiry time, and so counts as a new holder.
         boolean newHolder = changeBackoff == null
                 || Math.abs(holderExpiryNanos - endNanos) > KeyChangeBackoff.MIN_GAP_NANOS;
         holderExpiryNanos = endNanos;
@@ -158,23 +161,17 @@ final class AttemptPacer {
     }
 
     /**
-     * Limits how soon a change notification from Redis may trigger another attempt to acquire a busy key. See
-     * "Fruitless changes slow down" in the package's documentation.
+     * Enforces a pause between attempts to acquire a busy lock that are triggered by Redis's change notifications.
      *
-     * <p>When Redis's table for client tracking overflows, Redis reports changes that did not happen. To prevent a
-     * flood of attempts, the pause doubles whenever such an attempt finds the same holder. A new holder resets the
+     * <p>When its client tracking table overflows, Redis reports changes that did not happen, which could cause a flood
+     * of attempts. So the pause grows whenever such an attempt finds the same holder as before. A new holder resets the
      * pause.
-     *
-     * <p>The pause grows more slowly for read locks and semaphores, where even a real release can seem to leave the
-     * same holder.
      */
     private static final class KeyChangeBackoff {
 
         /**
-         * The shortest pause between two attempts that are triggered by changes of the key.
-         *
-         * <p>This is also the margin of error when comparing two readings of the key's expiry time. A larger difference
-         * is taken to mean that the key has a new holder.
+         * The shortest pause between two attempts to acquire a lock, when change notifications from Redis trigger both
+         * attempts.
          */
         private static final long MIN_GAP_NANOS = 2 * Nanos.PTTL_RESOLUTION_NANOS;
         /**
@@ -203,6 +200,9 @@ final class AttemptPacer {
             if (newHolder) {
                 gapNanos = afterChange ? MIN_GAP_NANOS : 0;
             } else if (afterChange) {
+                // Double the pause for an exclusive lock, but lengthen it only slightly for a key with several holders.
+                // There, one holder's release may leave the expiry time unchanged, so a real change can look like a
+                // false notification.
                 long growth = shared ? gapNanos / SHARED_KEY_GROWTH_DIVISOR : gapNanos;
                 gapNanos = Math.max(MIN_GAP_NANOS, Math.min(maxGapNanos, gapNanos + growth));
             }

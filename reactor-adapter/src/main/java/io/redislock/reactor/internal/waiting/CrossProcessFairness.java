@@ -29,11 +29,6 @@ import reactor.util.context.Context;
  * <li>A {@link WaitingWriterMark} keeps new readers out while a writer waits. A key has room for only one such mark, so
  *     a process sets it only while it is first in the queue.
  * </ul>
- *
- * <p><b>A broken queue.</b> Each process watches only the node just ahead of its own. So if a node in the middle
- * expires, the process behind it wrongly believes that it is first. {@link #countLostRaceAndRepairSplitQueue} repairs
- * this by adding a placeholder node at the back. The original node still decides when this process tries to acquire the
- * key.
  */
 final class CrossProcessFairness {
 
@@ -126,8 +121,8 @@ final class CrossProcessFairness {
      * both are removed. Returns the time at which the writer mark must be renewed, or {@link Nanos#NEVER}.
      */
     long updateQueueNodeAndWriterMark(@Nullable Waiter first, long now) {
-        // Remove the writer mark before leaving the queue. A key has only one such mark, so a later removal could
-        // delete the mark of the next process in the queue.
+        // A waiting writer keeps new readers out with a mark in Redis. Remove this process's mark before leaving the
+        // queue. A key has only one mark, so a later removal could delete the mark of the next process in line.
         updateWriterMark(first, now);
         CrossProcessContentionState contention = entry.turn;
         if (first == null || node != null && node.semaphorePermitLimit() != first.rank()) {
@@ -201,20 +196,26 @@ final class CrossProcessFairness {
     }
 
     /**
-     * Counts a lost race: another process got the key although this process is first in the queue for it.
+     * Counts a lost race, and repairs the queue of waiting processes if such races continue. A race is lost when this
+     * process is first in the queue, but another process gets the lock.
      *
-     * <p>A few lost races are normal, because other processes need time to discover the queue. If they continue, the
-     * others probably no longer wait behind this process. That happens when its queue entry expires, or when the
-     * process behind it dies. So this process adds a second entry at the back of the queue, for others to line up
-     * behind.
+     * <p>Each process watches only the queue entry directly ahead of its own. If an entry expires, for example because
+     * its process has died, the next process wrongly believes that it is first. The queue has then split, and the rear
+     * part no longer waits for this process.
      *
-     * <p>The original entry is kept, because the alarm may be false: a holder's renewal also looks like a lost race.
+     * <p>As a repair, this process adds a second entry of its own at the back. Processes that join later wait behind
+     * that entry until this process leaves the queue.
      */
     private void countLostRaceAndRepairSplitQueue(Waiter first, long now) {
         if (lostRaces++ == 0) {
             losingSinceNanos = now;
         }
+        // Tolerate it for a while if other processes get the lock out of turn, because they need time to discover the
+        // queue.
         if (lostRaces >= MAX_LOST_RACES && now - losingSinceNanos > CrossProcessContentionState.RETENTION_NANOS) {
+            // Join the queue a second time, but keep the original place, which still decides when this process tries
+            // for the lock. The queue may be intact: a holder's renewal changes the key and leaves it busy, just as a
+            // new holder would.
             replacePlaceholderNode(joinQueue(first));
         }
     }
@@ -242,11 +243,13 @@ final class CrossProcessFairness {
     }
 
     /**
-     * A dummy reader's lease that keeps new readers out while a writer waits (rule 10 in the package's documentation).
-     * The writer's process stores it in the lock's Redis key with a short expiry, and renews it. The lease stays when
-     * the last real reader leaves, and a writer overwrites it by acquiring the lock.
+     * A mark in the lock's Redis key that keeps new readers out while a writer waits. The mark is an entry with a
+     * reserved name in the key's list of readers. The script that admits readers admits none while that entry exists.
      *
-     * <p>A failure to set or remove this lease affects only fairness, never mutual exclusion.
+     * <p>The writer's process gives the mark a short expiry, and keeps renewing it. Once the last real reader has left,
+     * a writer can acquire the lock, which overwrites the mark.
+     *
+     * <p>A failure to set or remove the mark affects only fairness, never mutual exclusion.
      */
     private final class WaitingWriterMark {
 
