@@ -84,9 +84,9 @@ final class AdaptiveInFlightLimit {
      *     then does its latency show the effect of that limit.
      */
     void adjustToReplyLatency(long latencyNanos, boolean tookLastSlot, long timeoutNanos) {
-        // Estimate the network's round trip as the lowest latency seen. The estimate must also be able to rise, in case
-        // the network slows down. So it is measured afresh while the limit is at MIN_LIMIT. That few commands hardly
-        // queue at the server, so their latency is close to the true round trip.
+        // Estimate the network's round trip as the lowest latency seen. A minimum never rises, even if the network
+        // slows down. So start afresh from this latency if only MIN_LIMIT commands were in flight. Under such a light
+        // load, the latency is almost all network time.
         roundTripNanos = tookLastSlot && limit <= MIN_LIMIT ? latencyNanos : Math.min(roundTripNanos, latencyNanos);
         if (tookLastSlot) {
             previousLatencyNanos = latestLatencyNanos;

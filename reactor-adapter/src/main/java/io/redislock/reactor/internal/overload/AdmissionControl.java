@@ -12,23 +12,28 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides which calls this process accepts, and in which order their commands go to Redis.
+ * Protects this process and Redis from overload, in two steps.
  *
- * <p>A call is refused only if Redis is unreachable or too many calls are <i>pending</i> (accepted, but without a
- * result yet). Beyond that limit, there is a small reserve for:
+ * <p>First, this class accepts or refuses each call. An accepted call is <i>pending</i> until it has a result. A call
+ * is refused in three cases:
  * <ul>
- * <li>calls from running work, such as code that holds one lock and needs another;</li>
- * <li>queries, such as health checks;</li>
- * <li>calls for keys with few waiters, so that crowded keys cannot shut them out.</li>
+ * <li>Redis is unreachable.</li>
+ * <li>The number of pending calls has reached the limit {@code maxPending}.</li>
+ * <li>Many calls are pending, and the heap is nearly full. This case applies only with the default {@code maxPending},
+ *     which is so high that memory can run out first.</li>
  * </ul>
  *
- * <p>The default limit is generous, so it also counts as reached while the heap is nearly full
- * ({@link HeapPressureCheck}). This applies only when many calls are pending; otherwise refusing would save little
- * memory.
+ * <p>In the last two cases, a few extra calls of these kinds are still accepted:
+ * <ul>
+ * <li>calls from work that has already begun, such as code that holds one lock and needs another;</li>
+ * <li>queries, such as health checks;</li>
+ * <li>calls for keys with few waiters, so that the waiters for one popular key cannot shut out all other keys.</li>
+ * </ul>
  *
- * <p>If a server has too many unanswered commands, further commands queue in its {@link InFlightLimiter}. Running work,
- * queries and contended keys get priority. A command may stay queued for as long as its call may wait for the lock.
- * That time uses up the command timeout only while the server is unresponsive ({@link ServerStallClock}).
+ * <p>Second, this class passes the commands of accepted calls to the server's {@link InFlightLimiter}. The limiter
+ * queues them while the server has too many unanswered commands. A command gets priority there if it belongs to a query
+ * or to work that has begun, or if other callers depend on its reply. A command may stay queued for as long as its call
+ * may wait for the lock.
  */
 public final class AdmissionControl {
 
@@ -59,10 +64,11 @@ public final class AdmissionControl {
         NEW_WORK, RUNNING_WORK, QUERY;
 
         /**
-         * Returns the origin of a call that acquires a lock.
+         * Classifies a call that acquires a lock as running work or new work. Running work gets priority under
+         * overload.
          *
-         * @param workHasBegun whether the call continues something that has already started. Examples are a call from
-         *     inside a {@code withLock}, and the request for the second key of a {@code withLocks}.
+         * @param workHasBegun whether the call continues work that has already started, such as a call from inside a
+         *     {@code withLock}
          */
         public static CallOrigin ofAcquisition(boolean workHasBegun) {
             return workHasBegun ? RUNNING_WORK : NEW_WORK;
@@ -215,6 +221,7 @@ public final class AdmissionControl {
      * reading.
      */
     private boolean checkHeapNearlyFull(long load) {
+        // Ignore the heap while few calls are unfinished, because refusing new calls would then save little memory.
         long floor = Math.max(MIN_ADMITTED_CALLS, pendingLimit / 16);
         if (load < floor / 2) {
             heapNearlyFull = null;
@@ -234,8 +241,9 @@ public final class AdmissionControl {
         long behind = usedSlots[PendingCallCategory.BEHIND_ANOTHER.ordinal()]
                 + usedSlots[PendingCallCategory.FLIGHT_JOINER.ordinal()];
         return switch (origin) {
-            // Admit a few calls beyond maxPending, so that the waiters for one busy key cannot shut out all other keys.
-            // Subtracting waitersForKey keeps the busy key from using up this reserve too.
+            // Admit a few extra calls despite the overload, so that the waiters for one busy key cannot shut out all
+            // other keys. The allowance shrinks by one for each call that already waits for the requested key. A call
+            // for the busy key therefore gets no allowance.
             case NEW_WORK -> slotIfReserveHasRoom(PendingCallCategory.OTHER_KEY,
                     Math.min(MAX_RESERVE_SIZE, (behind + 1) / 2) - waitersForKey);
             case RUNNING_WORK -> slotIfReserveHasRoom(PendingCallCategory.RUNNING_WORK,

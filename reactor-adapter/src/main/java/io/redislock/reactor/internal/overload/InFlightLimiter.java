@@ -116,9 +116,12 @@ public final class InFlightLimiter {
     }
 
     /**
-     * Restarts the timer of a queued command that still has time left, and returns whether it did so. The timer can
-     * fire early because a queued command uses up its timeout only while the server is silent. The total time in the
-     * queue is limited separately, by {@code maxWaitNanos}.
+     * Restarts the timer of a queued command unless the command has run out of time, and returns whether it did so. A
+     * queued command runs out of time in either of two cases:
+     * <ul>
+     * <li>The server has been unresponsive for a total of {@code timeoutNanos} since the command was queued.
+     * <li>The command has been queued for {@code maxWaitNanos}.
+     * </ul>
      */
     synchronized boolean tryRescheduleTimeout(QueuedCommand command) {
         long left = Math.min(remainingTimeoutNanos(command),
@@ -223,17 +226,19 @@ public final class InFlightLimiter {
     }
 
     /**
-     * Moves old commands to a low-priority queue after an outage, so that they do not delay new calls. This affects
-     * non-urgent queued commands whose timeout is shorter than the outage, which lasted {@code silenceNanos}. They are
-     * sent only while the other queues are empty and less than half of the in-flight limit is used.
+     * Moves the commands that queued up during a long outage to a low-priority queue, so that they do not delay new
+     * calls. An outage counts as long if it exceeded the command's timeout. Commands in the high-priority queue stay
+     * there.
+     *
+     * @param silenceNanos how long the server sent no reply
      */
     private void moveToOutageBacklog(long silenceNanos, long now) {
         for (QueuedCommand command = ordinaryQueue.first(); command != null && command.timeoutNanos < silenceNanos;
                 command = ordinaryQueue.first()) {
             ordinaryQueue.remove(command);
             outageBacklog.add(command);
-            // Let the command wait for at most one more timeout. It could otherwise wait forever, because outageBacklog
-            // is served only under light load and the caller may have set no limit.
+            // The command is now in a low-priority queue, where it could wait forever if the load stays high. So limit
+            // its remaining time in the queue to the length of its command timeout.
             command.maxWaitNanos = Math.min(command.maxWaitNanos,
                     now - command.stateEnteredNanos + command.timeoutNanos);
         }
@@ -241,6 +246,8 @@ public final class InFlightLimiter {
 
     private @Nullable QueuedCommand peekNextCommand() {
         QueuedCommand first = peekAlternatingQueues();
+        // Commands left over from an outage have the lowest priority. Send them only while no other command is queued
+        // and less than half of the allowed number of commands are in flight.
         return first == null && 2 * inFlight < inFlightLimit.limit() ? outageBacklog.first() : first;
     }
 

@@ -38,9 +38,12 @@ public abstract class QueuedCommand extends Deadline {
     private volatile @Nullable InFlightLimiter limiter;
 
     /**
-     * @param timeout the time allowed for the reply. Waiting in the queue uses up this time only while Redis is
-     *     unresponsive.
-     * @param maxWaitNanos the maximum time in the queue; a value below the timeout is raised to the timeout
+     * Creates a command that may have to wait in a queue before it is sent to Redis.
+     *
+     * @param timeout how long Redis may take to reply. If Redis stops answering all commands while this one is queued,
+     *     the length of that outage is deducted.
+     * @param maxWaitNanos how long the command may stay queued, even if Redis keeps answering other commands. A value
+     *     below {@code timeout} is raised to {@code timeout}.
      */
     protected QueuedCommand(Duration timeout, long maxWaitNanos) {
         this.timeoutNanos = timeout.toNanos();
@@ -111,16 +114,18 @@ public abstract class QueuedCommand extends Deadline {
     }
 
     /**
-     * Reports that the command has failed, so that it no longer counts against the in-flight limit. The exception is a
-     * command that was written and then timed out. Redis still has to process that command, so it counts until the late
-     * reply arrives or the Redis client stops waiting for the reply.
+     * Reports that this command has failed, so that it stops counting against the limit on unanswered commands. A
+     * command that timed out after it was sent keeps counting for as long as its reply may still arrive.
      */
     protected final void releaseSlotAfterFailure(Throwable failure) {
+        // Redis still has to process a command that timed out after it was sent. So keep counting such a command as in
+        // flight until its reply arrives or the Redis client stops waiting. StoreFailure.over() completes at that
+        // moment.
         if (failure instanceof StoreFailure store && store.isTimeout() && store.outcomeUnknown()
                 && !store.isStranded()) {
-            // over() completes when the late reply arrives or the client stops waiting for it. If it completes at once,
-            // no reply was outstanding, so the elapsed time must not count as the server's latency. That happens under
-            // Redlock when no majority of the servers is connected.
+            // Use the elapsed time as a sample of the server's latency only if the callback below runs later. If it
+            // runs at once, no reply was outstanding. That happens under Redlock when no majority of the servers is
+            // connected.
             AtomicBoolean later = new AtomicBoolean();
             store.over().subscribe(null, null, () -> releaseInFlightSlot(later.get()));
             later.set(true);

@@ -86,11 +86,15 @@ public final class CrossProcessContentionState {
     }
 
     /**
-     * Returns whether this process must queue behind other processes before it tries to acquire the key for a caller.
-     * An acquisition starts a short time slice in which the callers that were already waiting need not queue again.
-     * Later callers get no such exemption, because they would overtake the other processes.
+     * Returns whether this process must queue behind other processes before it tries to acquire the key for one of its
+     * callers.
+     *
+     * @param waitingSinceNanos when that caller began to wait
      */
     public boolean mustQueue(SharingMode wanted, long waitingSinceNanos, long now) {
+        // After this process has acquired the key, it may reacquire it for 20 ms without queueing behind other
+        // processes. It does so only for its callers that were waiting when the 20 ms began. A newer caller would
+        // otherwise overtake processes that have waited longer.
         boolean servedByTimeSlice = isWithinTimeSlice(now) && waitingSinceNanos <= sliceStartOrIdleNanos;
         return contended && !servedByTimeSlice && !hasRoomFor(wanted);
     }
@@ -149,8 +153,9 @@ public final class CrossProcessContentionState {
         if (rivalSeenSinceGrant) {
             lastContendedGrantNanos = now;
         } else if (queued && now - lastContendedGrantNanos > RETENTION_NANOS) {
-            // No other process has been seen to want the key for RETENTION_NANOS. A shorter time would not do, because
-            // a process with high latency needs a while to rejoin the queue for the lock.
+            // Stop queueing for the key, because RETENTION_NANOS has passed without a sign of another process. A
+            // shorter silence would prove nothing, because a process with high latency needs a while to rejoin the
+            // queue.
             contended = false;
         }
         if (pauseSchedule != null) {
@@ -192,12 +197,12 @@ public final class CrossProcessContentionState {
         private static final long MAX_INTERVAL_WITHOUT_QUEUE_NANOS = 8 * TIME_SLICE_NANOS;
         private static final long MAX_INTERVAL_NANOS = ProcessQueueStore.RENEWAL_PERIOD.toNanos();
         /**
-         * This process sometimes pauses before it takes the key again, to give other processes a chance. The pause
-         * lasts one round trip to Redis, plus this allowance for processes that are farther away.
+         * The time added to one Redis round trip to get the length of a pause in which this process leaves the key
+         * free. The extra time lets more distant processes acquire the key.
          *
-         * <p>Keep it below half of {@code TIME_SLICE_NANOS}, the length of a process's turn with the key. Otherwise
-         * another process's whole turn could fit into the pause, and this process would not notice that it has a
-         * competitor.
+         * <p>Keep it below half of {@code TIME_SLICE_NANOS}, the time for which a busy process keeps the key. This
+         * process notices a competitor by finding the key taken after the pause. After a longer pause, the competitor
+         * might already have released the key.
          */
         private static final long LATENCY_ALLOWANCE_NANOS = TIME_SLICE_NANOS * 2 / 5;
 
@@ -209,16 +214,19 @@ public final class CrossProcessContentionState {
         private long intervalStartNanos;
         private boolean pausing;
 
-        /** @param nowNanos the start of the interval before the first pause */
+        /**
+         * Creates the schedule by which this process occasionally leaves a key free for other clients. The time until
+         * the first such pause counts from {@code nowNanos}.
+         */
         FairnessPauseSchedule(long nowNanos, boolean hasQueue) {
             this.intervalStartNanos = nowNanos;
             this.intervalNanos = hasQueue ? MAX_INTERVAL_NANOS : TIME_SLICE_NANOS;
         }
 
         /**
-         * Makes this process leave the key that it has just released alone for a moment, so that other Redis clients
-         * can get it. This pause is long enough for them to notice the release and try to acquire the key. Does nothing
-         * if the previous pause was too recent.
+         * Starts a short pause in which this process does not reacquire the key that it has just released. Other Redis
+         * clients then have time to notice the release and acquire the key. Does nothing if the previous pause was too
+         * recent.
          */
         void startPauseIfDue(long nowNanos, boolean hasQueue, long roundTripNanos) {
             if (nowNanos - intervalStartNanos >= Math.min(intervalNanos, hasQueue ? MAX_INTERVAL_NANOS

@@ -66,9 +66,8 @@ final class DeliveryCheckedPubSubConnection extends RedisPubSubAdapter<String, S
     private final KeyChangeSubscriptions subscriptions;
     private final Sinks.One<Throwable> failure = Sinks.one();
     /**
-     * Adds a command, such as SUBSCRIBE, to the queue of commands to be sent on this connection. The queue holds at
-     * most one command for each subscription. {@link #listenAndKeepCheckingDelivery} creates the queue and sets this
-     * field. The initial value discards its argument, which is harmless because no command is expected that early.
+     * A callback that queues a command, such as SUBSCRIBE, for sending on this connection. The callback does nothing
+     * until {@link #listenAndKeepCheckingDelivery} has created the queue, but no command is expected that early.
      */
     private volatile Consumer<Mono<Void>> commandQueue = early -> { };
     private volatile Sinks.Empty<Void> checkMessageReceived = Sinks.empty();
@@ -94,9 +93,11 @@ final class DeliveryCheckedPubSubConnection extends RedisPubSubAdapter<String, S
     }
 
     /**
-     * Starts sending this connection's commands, and keeps publishing test messages to check that Pub/Sub works. Emits
-     * the {@code KeyChangeSubscriptions} once the first test message has arrived. Fails as soon as the connection
-     * becomes unusable.
+     * Puts this Pub/Sub connection into service, and keeps publishing test messages to check that messages arrive on
+     * it.
+     *
+     * @return a {@code Flux} that emits the object for subscribing to channels once the first test message has arrived.
+     *     The {@code Flux} then stays open, and fails when the connection becomes unusable.
      */
     Flux<KeyChangeSubscriptions> listenAndKeepCheckingDelivery() {
         Flux<Void> furtherChecks = Flux.range(1, PERIODS_PER_HEARTBEAT)
@@ -118,8 +119,9 @@ final class DeliveryCheckedPubSubConnection extends RedisPubSubAdapter<String, S
     }
 
     /**
-     * Returns a key name for a test message: the prefix plus a number, chosen so that the name's Cluster slot is on
-     * this server. Returns the bare prefix if no number fits.
+     * Makes up a lock key whose Pub/Sub channel can carry test messages on this server. Appends a number to
+     * {@code prefix} so that the key hashes to one of this server's Cluster slots. Returns {@code prefix} unchanged if
+     * no number fits.
      */
     private String findUnusedKeyOnServer(String prefix) {
         return IntStream.range(0, MAX_KEY_CANDIDATES).mapToObj(i -> prefix + i).filter(isKeyOnServer).findFirst()
@@ -170,6 +172,7 @@ final class DeliveryCheckedPubSubConnection extends RedisPubSubAdapter<String, S
      */
     private Flux<Void> sendQueuedCommands() {
         int inFlight = Math.max(1, Math.min(MAX_COMMANDS_IN_FLIGHT, connection.getOptions().getRequestQueueSize() / 2));
+        // The queue needs no size limit, because each channel subscription has at most one command in it.
         return Flux.<Mono<Void>>create(queue -> commandQueue = queue::next)
                 .flatMap(command -> command.doOnError(this::fail).onErrorComplete(), inFlight);
     }
@@ -185,14 +188,14 @@ final class DeliveryCheckedPubSubConnection extends RedisPubSubAdapter<String, S
     }
 
     /**
-     * Sends a command for a key's channel, and fails if there is no reply in time. After a Cluster redirect, the key's
-     * subscription is dropped and the {@code Mono} completes. The redirect need not be followed, because the next read
-     * of the key subscribes again, on the right server.
+     * Sends a command, such as SUBSCRIBE, for the Pub/Sub channel of a lock key. Fails if Redis does not reply in time.
      */
     private Mono<Void> sendWithTimeout(String key,
             BiFunction<RedisPubSubReactiveCommands<String, String>, String, Mono<?>> command) {
         return Mono.defer(() -> command.apply(redis, key).then())
                 .timeout(COMMAND_TIMEOUT, connectionError("Redis does not answer"), TimeSource.SYSTEM.timerScheduler())
+                // On a Cluster redirect, just forget the subscription to this lock's channel. When a waiting caller
+                // next finds the lock busy, this process subscribes again, on the right server.
                 .onErrorResume(error -> RedisErrorKind.of(error).isRedirection(),
                         moved -> Mono.fromRunnable(() -> subscriptions.forgetFailedSubscription(key)));
     }

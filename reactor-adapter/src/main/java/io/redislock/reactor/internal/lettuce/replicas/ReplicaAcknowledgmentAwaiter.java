@@ -51,8 +51,7 @@ public final class ReplicaAcknowledgmentAwaiter {
     }
 
     /**
-     * Interrupts all waits for replicas, and completes when the extra connections that send WAIT are closed. An extra
-     * connection that is opened later does not leak, because it is closed together with the main connection's socket.
+     * Interrupts all current waits for replicas, and completes when the extra connections that send WAIT are closed.
      */
     public Mono<Void> close() {
         return Flux.fromIterable(batchers.values()).flatMap(ReplicaWaitBatcher::close).then();
@@ -65,6 +64,8 @@ public final class ReplicaAcknowledgmentAwaiter {
         }
         ReplicaWaitBatcher created = batchers.computeIfAbsent(group,
                 absent -> new ReplicaWaitBatcher(connections, group.session, group.replicas));
+        // Close the batcher and its connection for WAIT when the socket that sent the writes closes. This also cleans
+        // up a batcher that is created after this object's close() has run.
         group.session.whenEnded().subscribe(null, null, () -> {
             batchers.remove(group, created);
             // Stop waiting for replicas. Confirming a write takes one more command on the socket that sent the write,

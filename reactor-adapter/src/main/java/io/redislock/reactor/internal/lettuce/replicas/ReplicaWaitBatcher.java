@@ -27,20 +27,23 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.MonoSink;
 
 /**
- * Waits for replicas to acknowledge writes. One instance handles the writes that were sent on one socket and need the
- * same number of replicas. Each write has its own timeout.
+ * Waits for replicas to acknowledge writes, one batch of writes at a time. One instance handles the writes that were
+ * sent on one socket and need the same number of replicas. Each write has its own timeout.
  *
- * <p>WAIT blocks its connection, so it runs on a second connection, for one batch of writes at a time:
+ * <p>WAIT blocks its connection, so this class sends it on a second connection. But WAIT covers only the writes of its
+ * own connection. The second connection must therefore make a write of its own, after the batch:
  * <ol>
- * <li>The socket that sent the writes sets a temporary key, the {@link SameServerProofKey}.
- * <li>The second connection deletes that key and sends WAIT. A replica that has the deletion also has the earlier
- *     writes; see {@link ReplicaAcknowledgmentAwaiter}.
+ * <li>The socket that sent the batch sets a temporary key.
+ * <li>The second connection deletes that key. If the key existed, both connections lead to the same server.
+ * <li>The second connection sends WAIT. Replicas apply writes in order, so a replica that acknowledges the deletion
+ *     also has the batch.
  * </ol>
- * Later writes wait for the next batch. Replicas acknowledge in order, so those writes could not finish first anyway.
+ * Writes that arrive meanwhile go into the next batch. Replicas could not acknowledge them before this batch anyway.
  *
- * <p>A failed batch is retried, unless the primary may have lost the writes: the socket has closed, or the server
- * rejects writes or has lost its Cluster slots. A retry would then prove nothing. So the waits end as
- * {@link ReplicaWaitOutcome#INTERRUPTED}, and each caller must check the key that it wrote.
+ * <p>If a step fails, this class normally repeats all three. It gives up if the socket has closed, or if the server
+ * rejects writes or has lost its Cluster slots. The server may then have lost the batch, so a successful WAIT would
+ * prove nothing. The waits end as {@link ReplicaWaitOutcome#INTERRUPTED}, and each caller must check the key that it
+ * wrote.
  */
 final class ReplicaWaitBatcher {
 
@@ -51,11 +54,10 @@ final class ReplicaWaitBatcher {
      */
     private static final Duration FIRST_WAIT_TIMEOUT = Duration.ofMillis(50);
     /**
-     * The timeout of the second WAIT, which is sent if too few replicas acknowledged during the first. Each further
-     * WAIT doubles the timeout.
+     * The timeout of the second WAIT for a batch of writes. Each further WAIT doubles the timeout.
      *
-     * <p>The timeout must grow until it exceeds the replicas' lag. Up to Redis 7.0, each WAIT also waits for other
-     * clients' latest writes, so repeating a short WAIT might never succeed.
+     * <p>Up to Redis 7.0, every WAIT starts over: it waits for the newest write of any client. On a busy server, a WAIT
+     * that is shorter than the replicas' lag could therefore time out every time.
      */
     private static final Duration SECOND_WAIT_TIMEOUT = Duration.ofSeconds(1);
     private static final long RETRY_DELAY_STEP_MILLIS = 50;
@@ -116,8 +118,8 @@ final class ReplicaWaitBatcher {
 
     private synchronized boolean tryEnqueue(PendingWrite write, Duration timeout) {
         if (!closed) {
-            // The second argument only selects a timer queue, and is rounded to whole seconds to keep the queues few.
-            // The third is the actual timeout.
+            // timeouts.set() takes an approximate duration and then the exact timeout. It keeps one list of timers for
+            // each approximate duration, so use whole seconds to avoid creating many lists.
             timeouts.set(write, Duration.ofSeconds(timeout.toSeconds() + 1), timeout);
             pendingWrites.add(write);
         }
@@ -138,12 +140,14 @@ final class ReplicaWaitBatcher {
             return;
         }
         Predicate<String> isOnTheServer = key -> connections.to(key) == session.server();
-        // The marker is a temporary key that is written after this batch, so a replica that has it also has the batch.
-        // It is named after one of the batch's locks; after every two failures, the next lock is tried. It goes into
-        // that lock's Cluster slot, unless Redis has just redirected it from there.
+        // Pick the lock after which the temporary marker key is named. The name decides the key's Cluster slot, which
+        // may be unusable. So after every two failed tries to confirm this batch, pick the batch's next lock.
         String lock = batch.get(failures / 2 % batch.size()).key;
+        // The marker is a temporary key that normally goes into the lock's Cluster slot. If Redis answered the last try
+        // with a redirect, use any slot that this server owns instead.
         SameServerProofKey marker = redirected ? SameServerProofKey.inAnySlotOfServer(lock, isOnTheServer)
                 : SameServerProofKey.inSlotOfLock(lock, isOnTheServer);
+        // Set a temporary key after the batch of writes. A replica that has this key also has the whole batch.
         Mono<Void> marked = Mono.defer(() -> marker.writeInSession(session))
                 .onErrorMap(RedisCommandExecutionException.class, error -> mapMarkerError(error, redirected));
         Mono.defer(this::getOrOpenConnection)

@@ -8,17 +8,18 @@ import java.util.Map;
 import java.util.OptionalLong;
 
 /**
- * Counts the replicas that are worth waiting for, from the successive INFO replies of one connection. A replica that is
+ * Counts the replicas that a write must wait for, from the successive INFO replies of one connection. A replica that is
  * still loading the snapshot of a full resync is left out, because it cannot acknowledge writes yet.
  *
- * <p>INFO lists a loading replica as online with offset 0. But a healthy replica that has just connected looks the
- * same. So a replica with offset 0 is left out only after a WAIT has timed out, and only with one more sign of loading:
+ * <p>INFO lists a loading replica as online with offset 0. But a replica that has just connected, or is frozen or
+ * lagging, can look the same. So a replica with offset 0 counts at first. After a WAIT has timed out, either of these
+ * signs shows that the replica is loading:
  * <ul>
- * <li>The primary's count of full resyncs is higher than before the replica appeared with offset 0. This needs an INFO
- *     reply from before that time.
- * <li>The primary has heard from the replica during the timed-out WAITs. A loading replica sends keep-alives.
+ * <li>The primary has just sent a snapshot. This class sees that in INFO's count of full resyncs, if it had read that
+ *     count before the replica appeared.
+ * <li>The replica has contacted the primary while WAIT was waiting, but has acknowledged nothing. A loading replica
+ *     does that, because it sends only keep-alives.
  * </ul>
- * Without either sign, the replica may be frozen or lagging, and still counts.
  */
 final class RequiredReplicaCounter {
 
@@ -29,20 +30,24 @@ final class RequiredReplicaCounter {
     private static final long FULL_INFO_INTERVAL_NANOS = Duration.ofSeconds(1).toNanos();
 
     /**
-     * Tracks whether an online replica that has acknowledged no write is still loading the snapshot of a full resync.
+     * What is known about a replica that is online but has acknowledged no write. Such a replica may still be loading
+     * the snapshot of a full resync.
      *
-     * @param snapshotsBefore the primary's count of full resyncs before this replica appeared. A higher count later
-     *     suggests that the replica was sent a snapshot.
-     * @param totalWait the total duration of the WAIT commands that have timed out since the replica appeared. A
-     *     loading replica sends keep-alives during that time, and a frozen one does not.
-     * @param loading whether a higher count or such a keep-alive has been seen
+     * @param snapshotsBefore how many snapshots the primary had sent before this replica appeared
+     * @param totalWait the total duration of the WAIT commands that have timed out since the replica appeared
+     * @param loading whether the replica has shown a sign of loading a snapshot
      */
     private record SnapshotLoadingEvidence(long snapshotsBefore, Duration totalWait, boolean loading) {
 
         SnapshotLoadingEvidence updatedAfterTimedOutWait(Duration timedOutWait, ZeroOffsetReplica replica,
                 OptionalLong snapshots) {
             Duration total = totalWait.plus(timedOutWait);
+            // A replica that is loading a snapshot sends keep-alives to the primary, but a frozen replica is silent. If
+            // the replica's silence is no longer than the time spent in WAIT, it has sent a keep-alive since the
+            // waiting began.
             boolean alive = total.compareTo(replica.maxSilence()) >= 0;
+            // If the primary's count of sent snapshots has risen since this replica appeared, the replica has probably
+            // received a snapshot and is loading it.
             boolean resynced = !total.isZero() && snapshots.orElse(0) > snapshotsBefore;
             return new SnapshotLoadingEvidence(snapshotsBefore, total, loading || alive || resynced);
         }

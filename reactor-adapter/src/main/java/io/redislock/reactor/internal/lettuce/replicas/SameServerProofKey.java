@@ -37,8 +37,10 @@ record SameServerProofKey(String key, boolean needsAsking) {
     }
 
     /**
-     * Chooses a name for the temporary key in any of the server's Cluster slots. This is the fallback for when the
-     * lock's own slot is being migrated away, and so accepts no new keys.
+     * Names a temporary key that tests whether two connections lead to the same server. The name hashes to any Cluster
+     * slot of that server.
+     *
+     * <p>Use this when the lock's own slot is being migrated away, because such a slot accepts no new keys.
      */
     static SameServerProofKey inAnySlotOfServer(String lock, Predicate<String> isOnTheServer) {
         String untagged = lock.contains("{") ? lock.substring(0, lock.indexOf('{')) : lock;

@@ -69,8 +69,9 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
     /**
      * The outcome of one WAIT.
      *
-     * @param stale whether the result is unreliable, because the number of connected replicas has changed since the
-     *     previous count
+     * @param stale whether WAIT was sent with an outdated number of replicas to wait for, and must be repeated. This
+     *     happens if all connected replicas are required, and the INFO sent right after WAIT shows a different number
+     *     of them.
      */
     record WaitResult(long acknowledged, int required, boolean stale) {
 

@@ -8,16 +8,16 @@ import java.util.function.LongPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Checks whether the heap is nearly full under ZGC and Shenandoah. Their heap usage after a GC cycle overstates the
- * live data, because it includes everything that the application allocated during the cycle.
+ * Checks whether the heap is nearly full under ZGC and Shenandoah, so that new lock calls can be refused before memory
+ * runs out.
  *
- * <p>With one generation, {@link SingleGenerationLiveHeapEstimator} estimates the live data.
- *
- * <p>With two generations, only the old one is counted. That is enough: live data soon moves there when memory is
- * short, and the old generation can grow to the whole heap.
- *
- * <p>Under generational Shenandoah, the check can keep reporting "full" after old data has become garbage, because
- * young cycles do not notice that. This is tolerable, because the check is used only while many lock calls are waiting.
+ * <p>With these collectors, the heap's usage after a GC cycle overstates the live data. That figure includes everything
+ * that the application allocated during the cycle. So this class uses other figures:
+ * <ul>
+ * <li>If the heap has one generation, {@link SingleGenerationLiveHeapEstimator} estimates the live data.
+ * <li>If it has two, only the old generation is measured. Live data soon moves there when memory is short, and the old
+ *     generation can grow to the whole heap.
+ * </ul>
  */
 final class ConcurrentGcHeapCheck {
 
@@ -49,9 +49,11 @@ final class ConcurrentGcHeapCheck {
     }
 
     /**
-     * Returns a predicate that tests whether the heap is nearly full, given the bytes that unfinished lock calls
-     * occupy. The predicate ignores GC results from before its creation, which may be outdated. So create a new one
-     * whenever calls begin to pile up.
+     * Creates a predicate that tests whether the heap is nearly full. Its argument is the number of bytes that
+     * unfinished lock calls occupy.
+     *
+     * <p>Create a new predicate each time that calls begin to pile up. An older predicate could report a full heap
+     * because of a garbage collection that ran long ago.
      */
     LongPredicate newNearlyFullCheck() {
         long heap = Runtime.getRuntime().maxMemory();
@@ -62,6 +64,9 @@ final class ConcurrentGcHeapCheck {
             // figure.
             long stale = usedAfterLastCollection();
             return backlog ->
+                    // Under generational Shenandoah, this can keep reporting a full heap after old data has become
+                    // garbage. New lock calls are then refused needlessly, but only for as long as many calls are
+                    // unfinished.
                     collector.getCollectionCount() > earlier && usedAfterLastCollection() != stale
                             && usedAfterLastCollection() > FULL_OLD_GENERATION_RATIO * heap;
         }

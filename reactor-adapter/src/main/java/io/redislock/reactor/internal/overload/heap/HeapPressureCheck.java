@@ -14,27 +14,29 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Checks whether the heap is nearly full of live data, while unfinished lock calls pile up in this process. ZGC and
- * Shenandoah are left to {@link ConcurrentGcHeapCheck}.
+ * Checks whether the heap is nearly full of live data, so that new lock calls can be refused before memory runs out.
+ * The check runs only while unfinished calls pile up. {@link ConcurrentGcHeapCheck} handles ZGC and Shenandoah.
  *
- * <p>Garbage fills a healthy heap too, so the check adds up each memory pool's usage after its last garbage collection.
- * Such a reading can be hours old, so it counts only once it has changed since the calls began to pile up. If the heap
- * is really full, it soon changes.
+ * <p>Garbage fills a healthy heap too, so the check reads each memory pool's usage after its last garbage collection.
+ * That collection may have run hours ago. So the check ignores a pool until a new collection has changed the pool's
+ * figure. In a heap that is really full, such a collection comes soon.
  *
- * <p>The heap counts as nearly full at 75%, which leaves room for the collector and for the calls that arrive before
- * the next collection. A full old generation is also enough, because every collection is then a full collection.
- *
- * <p>G1 needs three exceptions:
+ * <p>The heap counts as nearly full in either of two cases:
  * <ul>
- * <li>The old generation's current usage is read, because its usage after collection can stay at zero until the heap
- *     has run out.
- * <li>The threshold is 85%, because the current usage includes garbage. G1 aims to reclaim it before that point.
- * <li>A very large jump in the old generation's usage is ignored. G1 has then run out of regions to copy into, and
- *     counts the young regions as old, with all their garbage.
+ * <li>The pools together use more than 75% of the heap. The rest is needed by the collector, and by the calls that
+ *     arrive before the next collection.
+ * <li>The old generation is more than 95% full. Every collection is then a full collection.
  * </ul>
  *
- * <p>Finding the pools does I/O, so it runs on a thread that may block. Reading their usage does not block. Until the
- * pools are found, the heap never counts as full.
+ * <p>Three rules differ under G1:
+ * <ul>
+ * <li>The check reads the old generation's current usage, because G1 can report zero usage after collection until the
+ *     heap has run out.
+ * <li>The threshold is 85% instead of 75%, because the current usage includes garbage. G1 aims to reclaim that garbage
+ *     before the heap is 85% full.
+ * <li>The check ignores a very large jump in the old generation's usage. G1 has then run out of regions to copy into,
+ *     and counts the young regions as old, with all their garbage.
+ * </ul>
  */
 public final class HeapPressureCheck {
 
@@ -69,6 +71,8 @@ public final class HeapPressureCheck {
             return () -> backlog -> false;
         }
         if (pools.isEmpty()) {
+            // Finding the memory pools does I/O, so do it on a thread that may block. Reading their usage later does
+            // not block. Until the pools are found, the heap never counts as full.
             LibraryThreads.internalBlockingTaskScheduler().schedule(HeapPressureCheck::findMemoryPools);
         }
         return () -> new HeapPressureCheck()::isNearlyFull;

@@ -4,22 +4,16 @@ package io.redislock.reactor.internal.overload.heap;
  * Forecasts the live bytes in the heap, including data that no garbage collection has examined yet. It is for
  * concurrent collectors with one generation. Each burst of unfinished lock calls gets a new instance. Not thread-safe.
  *
- * <p>{@link PostGcUsageLiveHeapEstimator} needs two GC cycles to count new data as live, and a burst can exhaust the
- * heap sooner. So this class extrapolates: if a third of the new data survived the last cycle, a third of the data
- * allocated since then counts as live. That share is averaged over cycles, because one cycle may see too little new
- * data to be reliable. After steep growth, the forecast can be too high until the next cycle.
- *
- * <p>The forecast is capped at the heap's usage after the last cycle, so that a healthy heap does not count as full.
- * Above 90% usage, ZGC could run out of memory in the next cycle, so the cap then rises with the number of unfinished
- * calls.
+ * <p>A measurement shows only after two GC cycles that new data is live, and a burst can exhaust the heap sooner. So
+ * this class extrapolates. If a third of the new data survived recent cycles, a third of the data allocated since then
+ * counts as live. After steep growth, the forecast can be too high until the next cycle.
  */
 final class LiveHeapForecast {
 
     private static final double ALMOST_EXHAUSTED_RATIO = 0.9;
     /**
-     * Smooths the survival rate (the share of new data that survives a GC cycle). Each new measurement is averaged with
-     * the previous rate. The measurement's weight is the number of bytes that it covers. The previous rate's weight is
-     * this fraction of the maximum heap.
+     * The weight of the old value in the moving average of the survival rate, the share of new data that survives a GC
+     * cycle. The old value counts as much as a new measurement that covers one eighth of the maximum heap.
      */
     private static final double PREVIOUS_RATE_WEIGHT = 0.125;
 
@@ -48,6 +42,8 @@ final class LiveHeapForecast {
         long survivedNow = Math.min(left, usedAtStart - freed);
         growth = Math.max(0, survivedNow - survived);
         long died = usedAtStart - survivedNow;
+        // Average the share of surviving data over several GC cycles, because one cycle may see too little new data to
+        // be reliable.
         double previousSample = PREVIOUS_RATE_WEIGHT * maxHeap;
         survivalRate = (growth + survivalRate * previousSample) / (growth + died + previousSample);
         leftByLastCycle = left;
@@ -67,6 +63,11 @@ final class LiveHeapForecast {
         return (long) Math.min(live, maxEstimate(used, backlog));
     }
 
+    /**
+     * Returns an upper limit for the forecast of live bytes, so that an exaggerated forecast does not make a healthy
+     * heap look full. The limit is normally the heap's usage after the last GC cycle, including any garbage that
+     * remained.
+     */
     private double maxEstimate(long used, long backlog) {
         if (backlogAtLastCycle == 0) {
             return 0;
@@ -75,6 +76,8 @@ final class LiveHeapForecast {
         if (factor < 1) {
             return leftByLastCycle * factor;
         }
+        // Above 90% usage, ZGC could run out of memory in the next cycle, so a low estimate of the live data is
+        // dangerous. Assume then that the live data has kept growing with the number of unfinished lock calls.
         return used > ALMOST_EXHAUSTED_RATIO * maxHeap ? leftByLastCycle + growth * (factor - 1) : leftByLastCycle;
     }
 }

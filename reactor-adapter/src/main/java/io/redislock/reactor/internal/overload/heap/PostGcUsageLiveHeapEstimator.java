@@ -4,11 +4,9 @@ package io.redislock.reactor.internal.overload.heap;
  * Estimates the live bytes in the heap from what has survived a garbage collection. It is for concurrent collectors
  * with one generation. Each burst of unfinished lock calls gets a new instance. Not thread-safe.
  *
- * <p>The estimate leaves out new data, because a GC cycle frees nothing that was allocated while it ran. For example,
- * if cycle 5 ends with 900 MB in use, and 400 MB were allocated since cycle 4 ended, the estimate is 500 MB.
- *
- * <p>The memory of unfinished lock calls counts at once, because it is known to be live. ZGC could run out of memory
- * before the next cycle ends.
+ * <p>A GC cycle frees nothing that was allocated while it ran, so recently allocated data may be garbage. The estimate
+ * therefore subtracts that data. For example, cycle 5 ends with 900 MB in use, of which 400 MB were allocated since
+ * cycle 4 ended. The estimate is then 500 MB.
  */
 final class PostGcUsageLiveHeapEstimator {
 
@@ -53,6 +51,8 @@ final class PostGcUsageLiveHeapEstimator {
             allocatedSinceLastCycle = 0;
         }
         accumulateAllocatedBytes(usedNow);
+        // Add the memory of unfinished lock calls (backlog), which is known to be live. If the estimate waited for a GC
+        // cycle to confirm that, ZGC could run out of memory first.
         return Math.max(0, Math.min(maxEstimate, survivorsWithoutBacklog + backlog));
     }
 

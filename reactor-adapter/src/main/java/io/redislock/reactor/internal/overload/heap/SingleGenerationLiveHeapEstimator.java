@@ -8,12 +8,16 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Estimates the live data in the heap under a concurrent garbage collector with one generation. The estimate is the
- * higher of those from {@link PostGcUsageLiveHeapEstimator} and {@link LiveHeapForecast}. Each instance covers one
- * period in which many lock calls are unfinished. Not thread-safe.
+ * Estimates the live data in the heap under a concurrent garbage collector with one generation. The library refuses new
+ * lock calls when the estimate nears the heap's size. Each burst of calls gets a new instance. Not thread-safe.
  *
- * <p>{@code LiveHeapForecast} needs the module {@code jdk.management}. Without that module, new objects count as live
- * only after two GC cycles, which can be too late to keep a burst of calls from exhausting the heap.
+ * <p>The result is the higher of two estimates:
+ * <ul>
+ * <li>{@link PostGcUsageLiveHeapEstimator} counts the data that has survived a collection. It takes two GC cycles to
+ *     count new data, and a burst can exhaust the heap sooner.
+ * <li>{@link LiveHeapForecast} predicts how much new data will survive, and so reacts earlier. It works only if the JVM
+ *     has the module {@code jdk.management}.
+ * </ul>
  */
 final class SingleGenerationLiveHeapEstimator {
 
@@ -86,18 +90,17 @@ final class SingleGenerationLiveHeapEstimator {
     }
 
     /**
-     * Returns whether there are enough samples of the heap's usage to estimate how much a GC cycle has freed. Two
-     * conditions must hold:
-     * <ul>
-     * <li>Sampling began before the middle of the cycle. The first half is not needed, because the collector spends it
-     *     marking, which frees nothing.
-     * <li>The last sample is less than three cycle lengths old. The limit is generous because the threads that request
-     *     locks take the samples, and they are blocked while they wait for memory.
-     * </ul>
+     * Returns whether the heap's usage was sampled early and recently enough to estimate how much the given GC cycle
+     * has freed.
      */
     private boolean hasReadingsDuring(GcCycle cycle) {
         long now = System.nanoTime();
+        // Sampling of the heap's usage must have begun before the middle of the GC cycle. The collector spends the
+        // first half marking, which frees nothing.
         return now - firstReadingNanos > cycle.durationNanos() / 2
+                // Accept a last sample that is up to three GC cycles old. The application's threads take the samples,
+                // and the collector stalls these threads when memory is short. Long gaps between samples are then
+                // normal.
                 && now - lastReadingNanos < 3 * cycle.durationNanos();
     }
 
@@ -108,7 +111,7 @@ final class SingleGenerationLiveHeapEstimator {
             return last == null || found == null ? null
                     : new GcCycle(last.getId(), found.getUsed(), TimeUnit.MILLISECONDS.toNanos(last.getDuration()));
         } catch (LinkageError | RuntimeException absent) {
-            // Without the jdk.management module, the details of a cycle are unavailable, and no forecast is made.
+            // The JVM reports the details of a GC cycle only if it has the jdk.management module.
             return null;
         }
     }
