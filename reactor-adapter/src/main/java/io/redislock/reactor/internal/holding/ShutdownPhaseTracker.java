@@ -75,9 +75,11 @@ public final class ShutdownPhaseTracker {
     }
 
     /**
-     * Fails with {@code error} once the leadership has ended or this {@code ReactiveRedisLocks} has finished closing.
-     * This is the result of a job that an elected leader starts during closing. Failing at once would cancel the
-     * leader's other jobs, which could still finish. Completing empty would look like success.
+     * Rejects a job that an elected leader starts during shutdown, but delays the error. The returned {@code Mono}
+     * fails when the leadership ends or the shutdown finishes.
+     *
+     * <p>An immediate error would cancel the leader's other jobs, which could still finish. An empty result would look
+     * like success.
      *
      * @param term signals the end of the leadership. That signal may never come if the leader's lock belongs to another
      *     {@code ReactiveRedisLocks}, which stays open.
@@ -134,7 +136,7 @@ public final class ShutdownPhaseTracker {
      * <p>Objects that are created for every lock extend this class. Keeping a separate {@code PendingOperation} in a
      * field would cost one more allocation per lock.
      */
-    @SuppressWarnings("this-escape") // Safe: "this" escapes only to a field updater.
+    @SuppressWarnings("this-escape")
     public static class PendingOperation {
 
         private static final AtomicReferenceFieldUpdater<PendingOperation, PendingCounter> COUNTED_IN =
@@ -148,6 +150,8 @@ public final class ShutdownPhaseTracker {
 
         private PendingOperation(PendingCounter count) {
             count.pending.incrementAndGet();
+            // The compiler's "this-escape" warning about this line is suppressed. The field updater only writes a
+            // field, so no other code sees the half-constructed object.
             COUNTED_IN.lazySet(this, count);
         }
 

@@ -5,19 +5,19 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Carries an extra result out of {@code revoke}: the time until the revoked key is free. The Actuator endpoint puts
- * this object into the Reactor context, and {@code revoke} fills it in.
+ * Tells the Actuator endpoint when a lock that it has revoked (taken from its holder) will expire. The endpoint puts
+ * this object into the Reactor context, and {@code revoke} stores the remaining time in it.
  *
- * <p>The time cannot be looked up right after the call. The lease may already be gone from this process's list of held
- * locks, and Redis is only updated later.
+ * <p>The endpoint cannot look that time up afterwards. This process may already have forgotten the lock, and
+ * {@code revoke} does not wait for Redis to be updated.
  */
 public final class TimeUntilFreeResultSlot {
 
     private volatile @Nullable Duration timeUntilFree;
 
     /**
-     * Returns how long after the call of {@code revoke} the key will be free if nobody deletes it. That is the longest
-     * remaining time among the leases that the call revoked. Returns empty if it revoked none.
+     * Returns the time from the call of {@code revoke} until the revoked lock expires in Redis. If the call revoked
+     * several holders, returns the longest of their times. Returns empty if it revoked none.
      */
     public Optional<Duration> timeUntilFree() {
         return Optional.ofNullable(timeUntilFree);

@@ -143,11 +143,12 @@ final class ClientSwitchingConnections implements Connections {
     }
 
     /**
-     * Makes commands wait until new connections are open, and returns the connections and client to use from now on.
-     * Changes nothing if another thread has already replaced {@code old}.
+     * Switches to a placeholder at which commands wait, and schedules a reconnect to Redis. Does nothing if this object
+     * is closed, or another thread has switched first.
      *
-     * <p>The timer thread closes the old connections and opens the new ones, because the caller may be inside one of
-     * the library's synchronized blocks.
+     * @param old the client and connections that the caller wants to replace
+     * @param client the Lettuce client to reconnect with, or {@code null} to wait for the application to supply one
+     * @return the client and connections that are now current, normally {@code client} and the placeholder
      */
     private synchronized CurrentClientRoute parkCommandsAndScheduleReconnect(CurrentClientRoute old,
             @Nullable AbstractRedisClient client) {
@@ -159,6 +160,8 @@ final class ClientSwitchingConnections implements Connections {
         placeholder.server().forgetFailure();
         route = next;
         ClientConnections last = lastOpened;
+        // Close the old connections and open the new ones on the timer thread, because the caller may be inside one of
+        // the library's synchronized blocks.
         TimeSource.SYSTEM.schedule(() -> {
             // The old connections are closed first, so that none of their replies arrives after a reply on the new
             // connections.
@@ -187,14 +190,15 @@ final class ClientSwitchingConnections implements Connections {
 
     private Mono<?> connect(CurrentClientRoute next, AbstractRedisClient origin) {
         return Mono.defer(() -> {
-            // Stop trying to connect if the Lettuce client "origin" has been shut down. currentConnections() detects
-            // that and replaces "route", so it must be called before the check below.
+            // Give up connecting if the application has shut down its Lettuce client. This call is made for its side
+            // effect: if the client is shut down, it changes the field "route". The next statement sees that change and
+            // completes empty.
             currentConnections();
             return route != next ? Mono.<ClientConnections>empty() : RedisEndpointConnector.closeIfCancelled(
                     unwanted -> unwanted.close().subscribe(), null, () -> opener.apply(origin));
         })
-                // Take over the new connections here, before retryWhen. That operator can drop a value instead of
-                // passing it on. Dropped connections would stay open, and nobody would use them.
+                // Store or close the new connections before they reach retryWhen. That operator can drop a value, and
+                // dropped connections would stay open forever.
                 .doOnNext(fresh -> adoptOrCloseNewConnections(next, fresh))
                 .doOnError(cause -> onConnectFailed(next, cause))
                 .retryWhen(new FailedFeatureRetryBackoff(TimeSource.SYSTEM, RETRY_DELAY, GRACE_PERIOD).asRetrySpec());

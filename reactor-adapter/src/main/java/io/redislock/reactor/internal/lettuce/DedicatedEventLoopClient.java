@@ -87,8 +87,8 @@ final class DedicatedEventLoopClient extends OptionsMirroringClient {
                         Math.max(DefaultClientResources.MIN_IO_THREADS, originResources.ioThreadPoolSize()),
                         THREAD_FACTORY_PROVIDER))
                 .nettyCustomizer(new NettyChannelRegistry(originResources.nettyCustomizer()))
-                // Lettuce tries to start an inherited timer, even one that has been stopped. It leaves an explicitly
-                // set timer alone.
+                // Set the application's Netty timer explicitly, although mutate() has already copied it. Without this
+                // call, Lettuce would try to start the timer, which throws if the application has stopped it.
                 .timer(originResources.timer())
                 // The resources of the application's client already publish the command latencies.
                 .commandLatencyPublisherOptions(DefaultEventPublisherOptions.disabled());

@@ -52,11 +52,13 @@ public final class EvictionPolicyCheck {
     }
 
     /**
-     * Starts checking one server's eviction policy in the background.
+     * Reads the eviction policy of one Redis server in the background, and logs a warning if that server may evict
+     * locks.
      *
-     * @param candidates one element for each server of a Redlock, and otherwise just one. Only the first connected
-     *     server is checked.
-     * @param unusedKey a key that the library may use. On a Cluster, the master of this key is checked.
+     * @param candidates the connections to each independent Redis that stores locks; only a Redlock has several. The
+     *     first Redis that is connected is checked.
+     * @param unusedKey a key that routes the query: on a Cluster, the master of this key is checked. The key is neither
+     *     read nor written.
      */
     public static void start(List<Connections> candidates, String unusedKey) {
         Flux.fromIterable(candidates)

@@ -33,18 +33,19 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
             local value = redis.pcall('GET', KEYS[1])
             return string.format('%.0f ', life) .. (type(value) == 'string' and string.sub(value, 1, 65536) or '')""";
 
+    /**
+     * Marks a script's reply as possibly stale, because the server has rejected the script's write. The script catches
+     * that error and replies with this prefix and the data. An error reply would make the library treat the server as
+     * unreachable, so {@code inspect} and the health check would fail too.
+     */
     private static final String READ_ONLY_PREFIX = "read-only:";
 
     /**
-     * The script that returns a lock's remaining milliseconds and its value, or nil if the key is free.
+     * The script that returns a lock's remaining milliseconds and its value, or nil if the key is absent.
      *
-     * <p>It avoids reading a free key, because Redis's client tracking would remember that key until its next write,
-     * possibly forever. So it first tests whether the key is free with {@code SET NX}, and undoes that with
-     * {@code DEL}.
-     *
-     * <p>If the server is read-only, its data may be stale, and the reply starts with {@link #READ_ONLY_PREFIX}. An
-     * error reply would make the library treat the server as unreachable, and fail {@code inspect} and the health check
-     * too.
+     * <p>The script first tests for an absent key with {@code SET NX}, and undoes a successful write with {@code DEL}.
+     * Reading an absent key would leak memory in Redis, because client tracking remembers each key that was read until
+     * its next write.
      */
     private static final String READ_OWNERS_SCRIPT = """
             local taken = redis.pcall('SET', KEYS[1], '', 'NX', 'PX', 1)
@@ -72,11 +73,10 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
     }
 
     /**
-     * Emits the key's current owner values, for {@link LockStore#owners}. Completes empty ("unknown") if a read-only
-     * server has none of the values in {@code sought}, because that server's data may be outdated.
+     * Emits the values that identify a lock's current holders in Redis, for {@link LockStore#owners}.
      *
-     * <p>This is called for thousands of keys, most of them free. The script avoids reading a free key, because client
-     * tracking makes Redis keep every key that was read in memory.
+     * @param sought the holders' values that the caller is looking for. If a read-only server has none of them, the
+     *     {@code Mono} completes empty, because the primary may still have one.
      */
     Mono<Set<String>> readOwners(LockKey key, Set<String> sought, Duration timeout) {
         return runReadScript(READ_OWNERS_SCRIPT, key, timeout).mapNotNull(reply -> {

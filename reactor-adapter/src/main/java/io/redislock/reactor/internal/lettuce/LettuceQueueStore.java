@@ -30,8 +30,8 @@ record LettuceQueueStore(Connections connections, String lockKey, @Nullable PubS
     /**
      * The script that replaces a key's value if the key has the expected value. An empty new value deletes the key.
      *
-     * <p>The SET and DEL of an absent key are deliberate. With client tracking, the GET makes Redis remember the key's
-     * name, and only a write to the key frees that memory.
+     * <p>If the key is absent, the script creates it and deletes it again, only to free memory in Redis. Client
+     * tracking remembers the name of each key that was read, until that key is next written.
      */
     private static final String COMPARE_AND_SET_SCRIPT = """
             local held = redis.call('GET', KEYS[1])

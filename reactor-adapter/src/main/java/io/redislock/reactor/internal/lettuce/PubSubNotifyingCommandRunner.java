@@ -35,10 +35,11 @@ record PubSubNotifyingCommandRunner(Connections connections) {
     }
 
     /**
-     * Runs a script that publishes a message about its change, and falls back to {@code withoutPublishing} while
-     * publishing is off or if the server rejects the script.
+     * Runs a Lua script that changes a key, and notifies the processes that wait for that key through Pub/Sub.
      *
-     * @param call sends the request for the publishing script, and parses the reply
+     * @param call sends the script's request and parses the reply
+     * @param withoutPublishing makes the same change to the key, but publishes no message. It runs instead if Pub/Sub
+     *     is not in use with this server, or if the server rejects the script.
      */
     <R, T> Mono<Answer<T>> runPublishingScript(String script, String key, String[] values, ReplyType<R> output,
             Function<StoreRequest<R>, Mono<Answer<T>>> call, Mono<Answer<T>> withoutPublishing) {

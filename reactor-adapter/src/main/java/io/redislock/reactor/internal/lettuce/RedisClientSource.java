@@ -18,9 +18,9 @@ public interface RedisClientSource {
     interface ClientSourceSetter {
 
         /**
-         * Makes the library get its Lettuce client from {@code source} when it connects, and use that client's
-         * settings. Otherwise the library keeps the client that was passed to the builder, even if the application has
-         * switched to a new one.
+         * Makes the library fetch the current Lettuce client from {@code source} before connecting to Redis. The
+         * library then follows an application that replaces its client, as Spring's connection factory does on a
+         * restart. Without this call, the library always uses the client that was passed to the builder.
          */
         void useClientSource(RedisClientSource source);
     }

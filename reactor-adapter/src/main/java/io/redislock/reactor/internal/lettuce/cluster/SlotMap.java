@@ -98,9 +98,8 @@ final class SlotMap {
     }
 
     /**
-     * Merges the nodes' replies to CLUSTER NODES into the slot map as they arrive, for one refresh. As in Redis, if
-     * several masters are reported for a slot, the one with the highest configuration epoch wins. Any reply may be
-     * outdated, so a master with a working connection loses a slot only if its own reply no longer claims that slot.
+     * Updates the slot map from the nodes' replies to CLUSTER NODES during one topology refresh. If the replies name
+     * different masters for a slot, this class prefers the master with the highest configuration epoch, as Redis does.
      */
     final class ViewMerger {
 
@@ -127,6 +126,8 @@ final class SlotMap {
                 for (int slot = 0; slot < claims.length; slot++) {
                     SlotClaim claim = claims[slot];
                     String current = masterOf(slot);
+                    // Another node's reply may be outdated. So if the slot's master from before this refresh is still
+                    // connected, move the slot only after that master itself has stopped claiming it.
                     if (claim != null && !claim.master().equals(current) && changedAt[slot] <= startTime
                             && (changedAt[slot] == startTime || !serving.contains(current)
                                     || hasGivenUpSlot(current, slot))) {

@@ -13,12 +13,13 @@ public interface CommandSenderCallbacks {
     void onCommandEnded();
 
     /**
-     * Schedules a task on the connection's event loop. If the caller is itself on an event loop (that one or another),
-     * the task runs only after the caller's current task has finished. Returns false, and runs nothing, if the task
-     * cannot be scheduled, for example because the event loop is shut down. This implements
-     * {@link io.redislock.reactor.internal.store.LockStore#afterwards}.
+     * Schedules a task on the connection's event loop. If the caller is on any event loop, the task runs only after the
+     * caller's current task has finished.
      *
-     * @param fromAnyThread whether to schedule the task even if the calling thread is not an event loop
+     * @param fromAnyThread if false, this method accepts the task only from a caller that is on an event loop
+     * @return whether the task was scheduled. It is not if {@code fromAnyThread} rules the caller out, or if the event
+     *     loop is unknown or shut down.
+     * @see io.redislock.reactor.internal.store.LockStore#afterwards
      */
     boolean tryRunOnEventLoop(boolean fromAnyThread, Runnable task);
 

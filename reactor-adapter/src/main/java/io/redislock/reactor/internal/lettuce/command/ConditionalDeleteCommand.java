@@ -53,8 +53,8 @@ public enum ConditionalDeleteCommand implements ProtocolKeyword {
     private final class ReleaseRequestWithScriptFallback extends StoreRequest<Long> {
 
         /**
-         * A made-up error that {@link #reworded} receives when the conditional delete replies 0. That method then
-         * creates a GET, to find out whether the key was absent or had another owner.
+         * The text that marks a reply of 0 from the conditional delete as unclear: the key was either absent or had
+         * another owner. When the method {@link #reworded} receives this text, it creates a GET to find out which.
          */
         private static final String NOT_DELETED = "The key was not deleted";
 
@@ -101,11 +101,8 @@ public enum ConditionalDeleteCommand implements ProtocolKeyword {
     }
 
     /**
-     * Decodes the GET that finds out why a conditional delete deleted nothing. The result is 0 if the key was absent,
-     * and -1 if it has another owner.
-     *
-     * <p>An owner in this process also yields 0, because a local waiter may have acquired the absent key between the
-     * delete and the GET.
+     * Decodes the GET that follows a conditional delete which deleted nothing. The result says why the delete failed: 0
+     * means that the key was absent, and -1 means that it had another owner.
      */
     private static final class AbsentOrOtherOwnerOutput extends CommandOutput<String, String, Long> {
 
@@ -118,6 +115,9 @@ public enum ConditionalDeleteCommand implements ProtocolKeyword {
 
         @Override
         public void set(@Nullable ByteBuffer holder) {
+            // If the key now belongs to another caller in this process, assume that it was absent at the time of the
+            // delete. A local caller that was waiting for the lock may have acquired it between the delete and this
+            // GET.
             output = holder == null || OwnerTokens.hasSiblingOf(releasedOwner, codec.decodeValue(holder)) ? 0L : -1L;
         }
     }

@@ -10,14 +10,16 @@ import org.jspecify.annotations.Nullable;
 interface PossiblyInconclusiveOutput {
 
     /**
-     * Returns why the reply is ambiguous, or {@code null} if it is clear. {@link StoreRequest#reworded} uses this text
-     * to choose the follow-up command.
+     * Returns what the reply leaves unclear, or {@code null} if nothing is unclear. For example, a conditional delete
+     * replies 0 both for an absent key and for another owner's key. The library then sends a second command to find
+     * out, and {@link StoreRequest#reworded} chooses that command by this text.
      */
     @Nullable String inconclusiveReason();
 
     /**
-     * Returns whether the command has changed the key despite its ambiguous reply, for example by acquiring the lock.
-     * If the request fails in the end, that change must be undone.
+     * Returns whether the command wrote the key, even though the final result is still unclear. For example, SET
+     * acquired a lock, but the PTTL after it did not find the key. If the library then cannot clarify the result, it
+     * must undo the write.
      */
     default boolean hasCommandChangedKey() {
         return false;

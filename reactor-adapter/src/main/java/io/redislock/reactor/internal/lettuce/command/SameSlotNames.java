@@ -19,14 +19,15 @@ public final class SameSlotNames {
     public static final int SUFFIX_LENGTH = 5;
 
     /**
-     * A table for finding the suffix that moves a name into a wanted Cluster slot. A suffix encodes a 16-bit number,
-     * which this table supplies. The index is {@code wantedSlot ^ slotOf(name + encodeSuffix(0))}. If several numbers
-     * would work, the table has the greatest.
+     * A table for choosing the suffix that moves a name into a wanted Cluster slot. The index says which bits of the
+     * slot number must flip. The entry says which bits of the suffix to flip to achieve that. One table serves all
+     * names, because a slot number is a CRC, and a CRC is linear.
      */
     private static final char[] SUFFIX_BITS_BY_DIFFERENCE = new char[SlotHash.SLOT_COUNT];
 
     static {
         int unflipped = SlotHash.getSlot(encodeSuffixBytes(0));
+        // Several suffixes lead to the same slot. The table keeps the last one, which has the greatest number.
         for (int bits = 0; bits <= Character.MAX_VALUE; bits++) {
             SUFFIX_BITS_BY_DIFFERENCE[SlotHash.getSlot(encodeSuffixBytes(bits)) ^ unflipped] = (char) bits;
         }

@@ -8,11 +8,12 @@ import java.util.function.Function;
 import reactor.core.publisher.Mono;
 
 /**
- * Chooses the timeout for connecting to one server. The timeout follows the measured latency, and is kept short so that
- * a frozen server does not delay a failover.
- *
- * <p>To keep a distant server reachable, an attempt gets a longer timeout, unless another attempt is already using it.
- * The longer timeout doubles each time it expires, up to the timeout in the user's URI.
+ * Chooses between two timeouts for each attempt to connect to a server. Both adapt to the measured latency.
+ * <ul>
+ * <li>One attempt at a time gets the long timeout, so that even a distant server can be reached. This timeout doubles
+ *     each time it expires, up to the timeout in the user's URI.
+ * <li>Attempts that start meanwhile get the short timeout, so that a frozen server does not delay a failover.
+ * </ul>
  */
 final class AdaptiveConnectTimeout {
 

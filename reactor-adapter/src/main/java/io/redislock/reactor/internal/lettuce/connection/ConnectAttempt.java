@@ -53,8 +53,9 @@ public final class ConnectAttempt<T> {
     private final Supplier<? extends CompletionStage<T>> connectCall;
     private final MonoSink<T> sink;
     /**
-     * The number of periodic checks that have found an event loop blocked. The first {@link #MAX_EXTRA_ROUNDS} of them
-     * open extra connections, in the hope of getting a free loop. Only the timer thread uses this field.
+     * How often the timer has found a Netty event loop blocked while this attempt was connecting. The connection may be
+     * stuck on that loop, so the timer starts extra connections, which may get other loops. This count limits that to
+     * {@link #MAX_EXTRA_ROUNDS} times. Only the timer thread uses this field.
      */
     private int extraRounds;
     /** Whether the attempt has succeeded or failed already. Guarded by this object's monitor. */
@@ -134,9 +135,10 @@ public final class ConnectAttempt<T> {
             failUnlessSettled(new RedisConnectionException("Lettuce has neither connected nor failed within "
                     + timeout));
         } else if (EventLoopWatchdog.isAnyLoopBlocked() && extraRounds++ < MAX_EXTRA_ROUNDS) {
-            // Start two connections at once, so that one may get an event loop that is not blocked. Netty assigns loops
-            // round robin, and each connect through Sentinel takes two. So if Netty has two loops, connecting one at a
-            // time would put every connection to the primary on the same loop.
+            // Connect twice at once, to vary which event loop the primary's connection gets. Netty assigns loops round
+            // robin. A connect through Sentinel uses one loop for the Sentinel and the next for the primary. With only
+            // two loops, connecting one at a time would therefore always give the primary the same, possibly blocked,
+            // loop.
             scheduleConnectCall();
             scheduleConnectCall();
         }
@@ -177,11 +179,12 @@ public final class ConnectAttempt<T> {
     }
 
     /**
-     * Emits the connection, or closes it if this attempt has already failed or emitted another one. Threads that are
-     * still in Lettuce's connect method are not interrupted, because an interrupt would leak the connection that they
-     * are opening.
+     * Emits a newly opened connection, or closes it if this attempt has already ended. An attempt may open several
+     * connections in parallel, and only the first success or failure counts.
      */
     private void emitOrCloseIfLate(T result) {
+        // Pass false, so that other threads that are still connecting for this attempt are not interrupted. An
+        // interrupt would leak the connection that such a thread is opening.
         if (trySettle(false)) {
             sink.success(result);
         } else if (result instanceof StatefulConnection<?, ?> late) {

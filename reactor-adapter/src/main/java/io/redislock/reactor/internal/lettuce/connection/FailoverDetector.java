@@ -11,20 +11,17 @@ import org.jspecify.annotations.Nullable;
  * Decides whether to disconnect from a Redis server because a failover has replaced it as the primary.
  * {@link SentinelReplacedPrimaryDisconnector} passes in the Sentinels' replies and carries out each {@link Decision}.
  *
- * <p>Each failover raises the Sentinels' configuration <em>epoch</em>. Only a higher epoch counts as a failover, so a
- * Sentinel that is stale, silent or hides its epoch causes no disconnect.
+ * <p>Sentinels report a configuration <em>epoch</em>, a number that rises with each failover. Only a rise counts as a
+ * failover, so a Sentinel that reports an old epoch or none causes no disconnect.
  *
- * <p>{@link #decideWhetherToQueryAddress} takes the epoch from {@code SENTINEL MASTER}. The address in that reply can
- * be outdated during a failover, so {@link #decideWhetherToDisconnect} takes the address from {@code SENTINEL
- * GET-MASTER-ADDR-BY-NAME}.
- *
- * <p>After a failover, a stale Sentinel can direct a new connection to the old primary. So the detector requests a
- * disconnect from that server each time, until:
+ * <p>After a failover, an outdated Sentinel can direct the new connection back to the old primary. The detector
+ * therefore remembers the old primary's address, and requests a disconnect whenever the connection leads there. It
+ * forgets that address when:
  * <ul>
  * <li>a Sentinel names that server as the primary again;
  * <li>all Sentinels report a lower epoch than before, which means that they were set up anew; or
- * <li>three disconnects have not changed the address. Behind a SOCKS proxy, the old and the new primary seem to have
- *     the same address.
+ * <li>the connection still leads there after three disconnects. This limit prevents endless disconnects behind a SOCKS
+ *     proxy, where the new primary appears to have the old primary's address.
  * </ul>
  */
 final class FailoverDetector {
@@ -32,7 +29,9 @@ final class FailoverDetector {
     enum Decision {
         STAY,
         /**
-         * Query the same Sentinel for the primary's address, and pass the reply to {@link #decideWhetherToDisconnect}.
+         * Query the same Sentinel with {@code SENTINEL GET-MASTER-ADDR-BY-NAME}, and pass the reply to
+         * {@link #decideWhetherToDisconnect}. The earlier reply to {@code SENTINEL MASTER} also names the primary, but
+         * can be outdated during a failover.
          */
         QUERY_ADDRESS,
         DISCONNECT,
@@ -95,8 +94,9 @@ final class FailoverDetector {
             epoch = highest;
             avoidedAddress = null;
         }
-        // A reconnect may have led back to the old primary by mistake. But if the Sentinels reported a newer failover
-        // (a higher epoch) during the reconnect, that server may really be the primary again.
+        // Check whether this process has left a replaced primary, but then reconnected to that same server by mistake.
+        // It does not count as a mistake if the Sentinels reported a second failover (a higher epoch) during the
+        // reconnect. That failover may have made the server the primary again.
         boolean backOnOldPrimary = isReplacedPrimary(addressInUse) && epochAtConnect <= epoch;
         return reportedEpoch > epoch || reportedEpoch == epoch && backOnOldPrimary ? Decision.QUERY_ADDRESS
                 : Decision.STAY;

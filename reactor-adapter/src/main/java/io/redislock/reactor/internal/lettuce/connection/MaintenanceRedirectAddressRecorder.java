@@ -15,9 +15,10 @@ import org.jspecify.annotations.Nullable;
 /**
  * Remembers the new address that a managed Redis service announces in a {@code MOVING} push notice during maintenance.
  *
- * <p>Lettuce moves a connection to that address by itself. But the library's Pub/Sub and WAIT connections are closed at
- * any disconnect, so they must be opened anew. They use the remembered address until the notice expires, because the
- * host name still leads to the old node for some seconds.
+ * <p>Lettuce reconnects existing connections to that address by itself. But the library replaces its Pub/Sub and WAIT
+ * connections after a disconnect, instead of letting Lettuce reconnect them. Until the notice expires, the library
+ * opens the replacements at the remembered address. The configured host name would still lead to the old node for some
+ * seconds.
  */
 final class MaintenanceRedirectAddressRecorder implements PushListener {
 

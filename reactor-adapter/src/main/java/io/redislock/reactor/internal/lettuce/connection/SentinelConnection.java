@@ -25,10 +25,14 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
- * A connection to one Sentinel, whose failures are signalled and never logged.
- *
- * <p>Lettuce logs a warning for every failed attempt to open one of its Sentinel connections, and for failed reconnects
- * of any connection. This class therefore uses an ordinary Redis connection, and closes it when the socket breaks.
+ * A connection to one Sentinel that reports failures only to its caller, and keeps Lettuce from logging them. It avoids
+ * two sources of warnings:
+ * <ul>
+ * <li>Lettuce's {@code connectSentinel} methods log every failure to connect. This class therefore connects to the
+ *     Sentinel as if it were an ordinary Redis server.
+ * <li>Lettuce logs failed automatic reconnects. This class therefore closes the connection when the socket breaks, so
+ *     that Lettuce does not reconnect.
+ * </ul>
  */
 final class SentinelConnection implements RedisConnectionStateListener {
 

@@ -26,8 +26,8 @@ import reactor.core.publisher.Mono;
 final class SentinelRanking {
 
     /**
-     * How much longer to wait for slow Sentinels once enough have answered: either a majority, or the first one in the
-     * URI whose query does not fail. A later reply affects only future attempts to connect.
+     * The extra time that slow Sentinels get to reply, once enough other replies have arrived to rank the Sentinels. A
+     * reply after this time affects only later attempts to connect.
      */
     private static final Duration GRACE_PERIOD = Duration.ofMillis(250);
     private static final Map<String, String> UNKNOWN_REPORT = Map.of("config-epoch", "-1");

@@ -128,8 +128,9 @@ public final class SocketSession implements Answer.Origin {
                 : StoreRequest.script(LockScript.RELEASE, key, value), OwnedReply::parse, timeout);
         return !shouldProbeDeleteCommands() ? release : Mono.deferContextual(caller -> {
             if (shouldProbeDeleteCommands()) {
-                // Test whether the server supports DELEX or DELIFEQ. Call onFailure() before the result is known: it
-                // starts a pause that keeps the next releases from starting the same test.
+                // Test whether the server supports DELEX or DELIFEQ. Record the test as failed in advance, which
+                // suspends further tests for a while. Otherwise every release would start another test until the reply
+                // arrives. A successful reply clears the recorded failure.
                 probePause.onFailure();
                 deleteCommandCandidates.forEach(candidate -> probeDeleteCommand(candidate, key, timeout, caller));
             }
@@ -208,8 +209,9 @@ public final class SocketSession implements Answer.Origin {
                 } else if (replied.getOutput().hasError()) {
                     String error = replied.getOutput().getError();
                     if (RedisErrorKind.of(error).isServerNotWritable()) {
-                        // refused() starts the search for the new primary, and resends the command that it is given.
-                        // This command must not run on another socket, so pass a withdrawn copy, which is never sent.
+                        // The server accepts no writes, so call refused() to start looking for the new primary. That
+                        // method requires a command to resend there, but this command must run only on the current
+                        // socket. So pass a copy that is already cancelled (withdrawn) and will never be sent.
                         StoreCommand<R> noCopy = request.command(this);
                         noCopy.withdraw();
                         server().refused(replied, noCopy, error);

@@ -17,9 +17,8 @@ import reactor.core.publisher.Mono;
  * Keeps trying to open a new connection to Redis, at random intervals, while the existing one is stuck. A connection is
  * stuck if it is waiting for replies, and either its server is silent or its event loop is blocked.
  *
- * <p>Attempts can overlap: they do not wait for each other or for Lettuce's own reconnect, because any of those may
- * hang. To keep attempts from piling up when CPU time is short, the pause between them consists of many 20 ms steps.
- * Each step then ends late, which lengthens the pause.
+ * <p>An attempt to connect may hang, and so may Lettuce's own reconnect. The next attempt therefore starts without
+ * waiting for either to end.
  */
 final class StuckConnectionReconnector {
 
@@ -48,9 +47,9 @@ final class StuckConnectionReconnector {
      */
     private static final int MAX_CONCURRENT_ATTEMPTS = 5;
     /**
-     * The length of one step of the pause between attempts to connect. Each step ends late when the process is short of
-     * CPU, so the pause grows and attempts do not pile up. Keep this well below 100 ms, the period in which Linux
-     * enforces a container's CPU quota, so that each throttling delays a step.
+     * The length of the short timer delays that are chained to form the pause between attempts to connect. Keep it well
+     * below 100 ms, the period in which Linux throttles a container's CPU. The pause is meant to grow with each
+     * throttling, and a long delay could pass through one without ending late.
      */
     private static final Duration TICK_PERIOD = Duration.ofMillis(20);
 
@@ -154,6 +153,11 @@ final class StuckConnectionReconnector {
                 .subscribe());
     }
 
+    /**
+     * Waits for the given time as a chain of short timer delays. When the process is short of CPU, each delay ends
+     * late, so the whole wait grows. That is intended: it keeps attempts to connect from piling up in an overloaded
+     * process.
+     */
     private Mono<Long> delayInShortSteps(Duration pause) {
         long ticks = pause.dividedBy(TICK_PERIOD);
         return ticks == 0 ? time.delay(pause) : time.delay(TICK_PERIOD).repeat(ticks - 1).last();

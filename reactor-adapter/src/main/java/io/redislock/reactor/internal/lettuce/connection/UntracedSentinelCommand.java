@@ -13,13 +13,12 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 /**
- * A SENTINEL command about one primary that creates no tracing span. It is sent twice a second, so its spans would only
- * be noise.
+ * A SENTINEL command that Lettuce does not trace. The library polls each Sentinel twice a second, so tracing spans
+ * would only be noise.
  *
- * <p>Lettuce traces only commands that implement {@code CompleteableCommand}, so this class does not implement it, and
- * signals its reply through a {@code Mono} of its own. Lettuce would also wrap a command that has no trace context in a
- * {@code CompleteableCommand}, so this class supplies an empty context. A client with a {@code CommandListener} wraps
- * and traces the command nevertheless.
+ * <p>Lettuce traces only commands that implement {@code CompleteableCommand}. This class therefore does not implement
+ * that interface, and delivers the reply through its own {@code Mono}. One limit remains: a client with a
+ * {@code CommandListener} wraps every command, and so traces this one too.
  */
 public final class UntracedSentinelCommand<T> extends Command<String, String, T> implements TraceContextProvider {
 
@@ -37,6 +36,10 @@ public final class UntracedSentinelCommand<T> extends Command<String, String, T>
         return reply.asMono();
     }
 
+    /**
+     * Returns an empty context, to keep Lettuce from tracing this command. Lettuce would wrap a command without a
+     * context in a {@code CompleteableCommand}, and trace that wrapper.
+     */
     @Override
     public TraceContext getTraceContext() {
         return TraceContext.EMPTY;

@@ -11,17 +11,22 @@ import java.util.List;
 import reactor.core.publisher.Mono;
 
 /**
- * Finds out whether a server accepts writes, which its role alone does not tell. These checks are tried in order. The
- * next one runs only after an error that says nothing about writes, such as NOPERM or MOVED.
+ * Finds out whether a server accepts writes, which its role alone does not tell. The probe tries these checks in order.
+ * It moves to the next check only after an error that says nothing about writes, such as NOPERM or MOVED.
  * <ol>
- * <li>DEL of a key that is never set.
- * <li>A script without keys, flagged as a possible write. Redis 7 and later reject it whenever they reject writes. On
- *     Redis 6.2 it fails to compile, but still detects paused writes: the reply comes only after the pause.
- * <li>The role in the reply to HELLO, which needs no permission.
+ * <li>It deletes a key that is never set.
+ * <li>It runs a script that has no keys, but is declared as a possible write.
+ * <li>It reads the server's role from the reply to HELLO, which needs no permission.
  * </ol>
  */
 final class WriteProbe {
 
+    /**
+     * A script that does nothing, but counts as a write. Redis 7 and later reject it whenever they reject writes.
+     *
+     * <p>Redis 6.2 cannot compile the script's first line, and replies with an error. Sending the script is still
+     * useful there: during {@code CLIENT PAUSE WRITE}, Redis delays that reply, so the probe waits until writes resume.
+     */
     private static final String MAY_WRITE_SCRIPT = "#!lua flags=allow-oom\nreturn 1";
 
     private WriteProbe() {
