@@ -16,13 +16,20 @@ import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 
 /**
- * Chooses the thread on which the application's subscribers and listeners are called. They normally run on the current
- * thread. They move off a timer thread, and off an event loop that has used up its time budget for application code.
- * Closing the {@code ReactiveRedisLocks} waits for the moved calls.
+ * Chooses the thread that calls the application's subscribers and listeners, so that slow application code cannot delay
+ * other locks.
+ *
+ * <p>Normally the current thread makes the call. A thread pool makes it instead in two cases:
+ * <ul>
+ *   <li>The current thread runs the library's timers.
+ *   <li>The current thread is an event loop that has already spent too long in application code during this iteration.
+ * </ul>
+ *
+ * <p>Closing the {@code ReactiveRedisLocks} waits for the calls that were passed to the pool.
  *
  * @param scheduler the scheduler that delivers results, or {@code null} if none is configured
- * @param listener the application's listeners, wrapped so that they never throw. Call them only from code that this
- *     record runs.
+ * @param listener the application's listeners, wrapped so that they never throw. A listener may be slow, so wrap each
+ *     call to it in a method such as {@link #runHereOrOffload}.
  */
 public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler scheduler, LockListener listener,
         OutageReporter outages, ShutdownPhaseTracker shutdown, AdmissionControl admission) {
@@ -85,9 +92,8 @@ public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler schedul
     }
 
     /**
-     * Delivers a call's result on the current thread, or on another thread if this is a timer thread or a busy event
-     * loop. A result that waits for a thread counts toward {@code maxPending}, the limit on unfinished calls. So new
-     * calls are refused if undelivered results pile up.
+     * Delivers a call's result to the application, normally on the current thread. Timer threads, and event loops that
+     * have spent too long in application code, pass the result to a thread pool instead.
      */
     void deliverHereOrOffload(LockKey key, Runnable result) {
         if (!time.applicationCodeExecutor().tryRunOnCurrentThread(key.name(), result)) {
@@ -96,6 +102,8 @@ public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler schedul
     }
 
     public void deliverOnOtherThread(Runnable result) {
+        // While the result waits for a thread, it counts toward maxPending, the limit on unfinished calls. The library
+        // therefore refuses new calls when undelivered results pile up.
         AdmissionControl.PendingCallCategory slot = admission.countUndeliveredResultAsPending();
         runOnOtherThread(() -> {
             admission.releaseSlot(slot);

@@ -124,8 +124,11 @@ final class FailoverReleaseReplay {
     }
 
     /**
-     * Reads the key, repeats each release whose owner value is still in it, and then emits true. Emits false instead if
-     * the server is read-only and has none of the owner values, because the real primary may still have one.
+     * Reads who holds the key in Redis. If a holder that has already released the key is still there, a failover has
+     * undone that release, and this method sends it again.
+     *
+     * @return a {@code Mono} that emits true normally, and false if a read-only server reported none of these holders.
+     *     False means that the check is inconclusive, because the primary may still have such a holder.
      */
     private Mono<Boolean> repeatUndoneReleases(LockKey key, List<Entry> releases) {
         return readCurrentOwners(key, releases)

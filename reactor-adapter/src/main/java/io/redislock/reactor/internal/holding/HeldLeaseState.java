@@ -12,26 +12,26 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * The state of a lease that this process holds: its key, its {@link Lease}, its age, and the calls that use it. This
- * class sends no commands and sets no timers; its subclass {@link HeldLease} does. Inheritance makes the two a single
- * object, which saves memory for each held lock.
+ * The state of a lock that this process holds: its key, its deadline, its age, and the calls that use it. The subclass
+ * {@link HeldLease} adds the Redis commands and the timers. Inheritance puts both parts in one object, which saves
+ * memory for each held lock.
  *
- * <p>When a lock is revoked, the application is told that the lock is lost. Internally, though, the {@link Lease} stays
- * held, so that no other caller gets the key while the old work is still running. What happens next depends on that
- * work:
+ * <p>The application or an operator can take a lock away from its holder by calling {@code revoke}. The holder is then
+ * told that the lock is lost, and its work is cancelled. Cancelled work may keep running for a while, so the key stays
+ * in Redis to keep other callers out. The kind of work decides when the key becomes free:
  * <ul>
- * <li>The library can see the end of a blocking function, a coroutine or a transaction. It cancels such work, renews
- *     the lease until the work has ended, and then releases the key. The renewals are needed because, for example, a
- *     commit that is under way can take longer than the expiry.
- * <li>The library cannot see the end of a plain publisher, or of code that got its {@code RedisLock} from
- *     {@code acquire}. It stops renewing the lease, and lets the key expire.
+ *   <li>A blocking function, a coroutine or a transaction reports its end even after a cancellation. The library renews
+ *       the key until that report, because a commit, for example, can outlast the expiry. It then releases the key.
+ *   <li>A plain publisher sends no signal after a cancellation. Code that got its lock from {@code acquire} reports no
+ *       end either. The library stops renewing the key and lets it expire.
  * </ul>
  */
 public abstract class HeldLeaseState {
 
     /**
-     * The {@code LockLoss} that the holder is given when its lock is revoked. Revocation has no constant of its own,
-     * because adding one to the enum would break exhaustive switches in applications.
+     * The reason for the loss that a holder is told when {@code revoke} takes its lock away. It reuses
+     * {@code MAX_HOLD_REACHED}, because a new constant in the public enum {@code LockLoss} would break applications'
+     * exhaustive switches.
      */
     static final LockLoss REVOKED = LockLoss.MAX_HOLD_REACHED;
 
@@ -173,10 +173,12 @@ public abstract class HeldLeaseState {
     }
 
     /**
-     * Returns whether to stop renewing a revoked lease (one taken from its holder), so that its key expires. That is so
-     * if the work may still be running and the library cannot learn when it ends. Such work could be stuck and never
-     * release the lock. After a cancel, the library sees the end only of blocking functions, coroutines and
-     * transactions.
+     * Returns whether the library should stop renewing this lock and let it expire, after {@code revoke} has cancelled
+     * the holder's work.
+     *
+     * <p>Cancelled work may keep running, so the library normally renews the lock until the work reports its end. Some
+     * work, such as a plain publisher, never reports its end after a cancellation. This method returns true for such
+     * work, because the lock might otherwise never be freed.
      */
     boolean isAbandonedAfterRevocation() {
         return mustLeaveKeyToExpire() && holders.runningActivities().isEmpty();

@@ -32,9 +32,8 @@ public final class HolderNoteWriter {
     static final Duration MIN_HOLD_TIME = Duration.ofSeconds(1);
 
     /**
-     * The maximum number of notes (extra Redis keys that tell who holds a lock) that this writer keeps at a time. The
-     * limit is doubled for the lock of an idle {@code whileLeader} leader, so that ordinary locks cannot crowd out its
-     * note.
+     * This writer stops creating notes once it has this many. A note is an extra Redis key that tells operators who
+     * holds a lock.
      */
     private static final int MAX_NOTES = 1_000;
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.holding.HolderNotes");
@@ -57,6 +56,8 @@ public final class HolderNoteWriter {
      * exists already, it is written again only if it would expire before the lease does.
      */
     void writeOrRefresh(HeldLeaseState held) {
+        // Allow twice as many notes (Redis keys that name a lock's holder) if this lock only marks an elected leader.
+        // The leader then gets its note even when ordinary locks have used up the normal limit.
         StoredNote note = getOrCreateNote(held, held.holders().isLeaderTermWithoutJobs() ? 2 * MAX_NOTES : MAX_NOTES);
         if (note == null) {
             return;

@@ -9,16 +9,23 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The timer that ends a lease when it expires or reaches {@code maxHold}, without any command to Redis. It also
- * triggers the writing of the Redis key that tells operators who holds the lock. And it computes how long the lock's
- * key must stay after a release, as for {@code holdAtLeast}.
+ * The local timer that marks a held lock as lost when the lock expires or reaches its maximum hold time,
+ * {@code maxHold}. It needs no Redis command for that.
  *
- * <p>Extending the lease does not move the timer: if time is left when the timer fires, it is rescheduled. When the
- * application sets a new expiry, which may be sooner, {@link HeldLease} fires the timer early.
+ * <p>Each time the timer fires, it checks how much time the lock has left. If time is left, the timer sets itself
+ * again. Extending the lock therefore need not move the timer. If the application sets a new expiry, which may be
+ * sooner, {@link HeldLease} runs the check at once.
  *
- * <p>The <i>hold limits</i>, {@code maxHold} and {@code holdAtLeast}, count from the acquisition. In a call for several
- * keys, they count only once all keys are held. Until then the lease is <i>reserved</i>, and is renewed even if the
- * options turn renewal off.
+ * <p>A call that locks several keys holds its first keys while it waits for the others. Those first keys are
+ * <i>reserved</i>: the wait does not count as hold time. They are renewed even if the options turn renewal off, so
+ * that they do not expire before the work starts.
+ *
+ * <p>This class also has two smaller jobs:
+ * <ul>
+ *   <li>It triggers the writing of an extra Redis key that tells operators who holds the lock.
+ *   <li>It computes how long the lock's key must stay in Redis after a release, for example to complete a minimum hold
+ *       time.
+ * </ul>
  */
 public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
 
@@ -92,18 +99,19 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
     }
 
     /**
-     * Returns how long the key must stay in Redis after a release. Zero or less means that it can be deleted at once.
-     * <ul>
-     * <li>Normally, the result is {@code holdAfter} or the rest of {@code holdAtLeast}, whichever is longer.
-     * <li>If the lock was revoked and the code under it may still be running, the result is also at least the rest of
-     *     the lease.
-     * <li>If the lock never reached the application, the result is always zero.
-     * </ul>
+     * Returns how long the lock's key must stay in Redis after a release. Zero or less means that the key can be
+     * deleted at once.
+     *
+     * <p>Two options can keep the key: {@code holdAtLeast} is a minimum total hold time, and {@code holdAfter} is an
+     * extra time after the release. The key stays until both have passed.
      */
     Duration keyLifetimeAfterRelease() {
+        // The lock never reached the application, so there is no reason to keep its key.
         if (!used) {
             return Duration.ZERO;
         }
+        // If revoke() has cancelled the holder's work, that work may still be running. In that case, keep the key at
+        // least until its current expiry, so that no other caller gets the lock too early.
         return held.mustLeaveKeyToExpire() ? timeUntilKeyExpires() : remainingMinimumHold();
     }
 
@@ -134,10 +142,11 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
     }
 
     /**
-     * Records that the application has begun to use the lock, so that {@code maxHold} and {@code holdAtLeast} apply.
+     * Records that the application has begun to use the lock. A call that locks several keys, such as
+     * {@code withLocks}, holds its first keys while it waits for the others. That wait ends here, and does not count
+     * toward the maximum or minimum hold time.
      *
-     * @return how long this key was held while its call waited for other keys, as in {@code withLocks}; {@code null} if
-     *     {@link #suspendHoldLimits} is not in effect
+     * @return how long this key was held during such a wait, or {@code null} if there was no such wait to end
      */
     @Nullable Duration startHoldLimits() {
         used = true;

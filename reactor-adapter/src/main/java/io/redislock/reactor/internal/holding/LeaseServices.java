@@ -73,8 +73,7 @@ public final class LeaseServices {
     }
 
     /**
-     * Sends an attempt to acquire the key, and passes the reply to the subscriber. If a cache eviction is waiting to
-     * delete the key's lock, that deletion is sent first.
+     * Sends an attempt to acquire the key, and passes the reply to the subscriber.
      *
      * @param owners one owner value for each requested lease. A read lock or semaphore can grant several leases at
      *     once.
@@ -83,6 +82,8 @@ public final class LeaseServices {
             CoreSubscriber<Answer<AcquireReply>> subscriber) {
         Fencing fencing = Extensions.fencing(options, options.expiry(), AcquireReply.NO_FENCING_TOKEN,
                 fencingRetention, subscriber.currentContext());
+        // Evicting a cache entry queues a deletion of the lock under which that entry is loaded. If such a deletion is
+        // queued for this key, send it first. Sent later, it would delete the lock that this attempt acquires.
         evictor.sendWaitingDeletion(key);
         SharedKeyCommandBatcher.subscribeInCallerContext(batcher.acquire(key, owners, options.expiry(), fencing,
                 timeout),
@@ -111,11 +112,15 @@ public final class LeaseServices {
     }
 
     /**
-     * Keeps an earlier release of this key and value from being sent again after a failover. The application is reusing
-     * the value to acquire or extend the key, so repeating the release would free its new lock.
+     * Keeps an earlier release of this key and value from being sent again after a failover. The application is locking
+     * the key with the same value again, so the repeated release would delete its new lock.
      *
-     * <p>Call this method both before sending the acquisition or extension and after its reply. The first call misses a
-     * release that Redis has not answered yet.
+     * <p>Call this method twice for each acquisition or extension:
+     * <ul>
+     *   <li>Before sending the command, so that no repeated release is sent right behind it.
+     *   <li>After the reply. A release is recorded for repeating only once Redis answers it, which may happen after the
+     *       first call.
+     * </ul>
      */
     public void excludeValueFromReplay(LockKey key, String value) {
         if (ownerTokens.mayHaveMade(value)) {

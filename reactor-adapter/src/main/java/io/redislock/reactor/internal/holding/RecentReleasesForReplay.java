@@ -16,25 +16,18 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The recent lock releases on one server. A failover can undo a release, because the promoted replica may not have
- * received it. So after a reconnect, {@link FailoverReleaseReplay} checks these releases and repeats the undone ones.
+ * A list of the locks that this process has recently released on one server. A failover can undo a release, because the
+ * promoted replica may not have received it. So after a reconnect, {@link FailoverReleaseReplay} reads each listed key,
+ * and repeats the release if the old holder is still there.
  *
- * <p>A reconnect marks releases as <i>due</i> for that check. They are checked in batches, newest first. Failed checks
- * are retried last, so that an unreadable key holds up no other key.
+ * <p>A reconnect marks releases as <i>due</i>, which means waiting for that check. Due releases are checked in batches,
+ * newest first. Failed checks are retried last, so that an unreadable key holds up no other key.
  *
- * <p>The replica may be behind by any number of writes. So the list keeps every release of a key, even one that found
- * the key absent. A release is dropped when:
- * <ul>
- *   <li>It is 15 seconds old and not due. An outage counts as one second at most, so that releases outlast it.
- *   <li>Newer releases fill 4 MB, or 8 MB if it is due. Its key may then stay locked until it expires, but the newer
- *       releases are needed for the next failover.
- *   <li>Its key has expired anyway.
- *   <li>It was first checked on a writable server 15 seconds ago. The delay is needed because that server may have been
- *       the old primary. The limit is needed because frequent reconnects would otherwise repeat the check forever.
- * </ul>
+ * <p>The replica may be behind by any number of writes, and so may still have any earlier holder of a key. The list
+ * therefore keeps every release of a key, even one that found the key absent.
  *
- * <p>While the server's rate limit slows the checks down, due releases are dropped as early as the others. Otherwise
- * the checks would last long enough to speed up again, and the server would reject the application's commands.
+ * <p>The list normally keeps releases for 15 seconds and uses at most 4 MB. Due releases may stay longer and use up to
+ * 8 MB. A release is also dropped once its key would have expired anyway.
  */
 final class RecentReleasesForReplay {
 
@@ -45,14 +38,14 @@ final class RecentReleasesForReplay {
      */
     private static final long RETENTION_NANOS = Duration.ofSeconds(15).toNanos();
     /**
-     * The most by which the recorded releases age while the server is silent. Without this cap, they would be dropped
-     * as too old during a long failover, just before they have to be sent again.
+     * A pause between two releases adds at most this much to the age of the recorded releases. Old releases are
+     * forgotten. Without this cap, a long failover would make them all too old just before they must be sent again.
      */
     private static final long MAX_COUNTED_SILENCE_NANOS = Duration.ofSeconds(1).toNanos();
     private static final int MAX_BYTES = 4 << 20;
     /**
-     * Replaces {@link #MAX_BYTES} after a reconnect, while old releases still have to be checked in case a failover has
-     * undone them. The higher limit keeps new releases from pushing the unchecked ones out of the list.
+     * The memory limit for the list of recent releases while they are being checked, in case a failover has undone
+     * them. It is twice the normal limit, so that new releases do not push out the unchecked ones.
      */
     private static final int MAX_BYTES_WHILE_DUE = 8 << 20;
     /** The estimated heap size of an entry with its key and owner value, not counting the key's characters. */
@@ -79,8 +72,9 @@ final class RecentReleasesForReplay {
          */
         private long obsoleteAtNanos;
         /**
-         * When this entry was added, on the clock that measures the age of entries. Each new entry gets a higher value,
-         * so the value also orders the entries. Guarded by the monitor of the enclosing list.
+         * This entry's timestamp in nanoseconds, on an artificial clock that skips most of any long pause between
+         * releases. Each entry has a higher timestamp than the previous one. Guarded by the monitor of the enclosing
+         * list.
          */
         private long position;
         /**
@@ -137,16 +131,17 @@ final class RecentReleasesForReplay {
     /** The estimated heap size of all entries. Guarded by this object's monitor. */
     private int bytes;
     /**
-     * The timestamp of the newest entry, in nanoseconds. It advances by at most one second per entry, so that entries
-     * hardly age during an outage. Timestamps are unique, so they also serve as positions in the list. Guarded by this
-     * object's monitor.
+     * An artificial clock, in nanoseconds, by which recorded releases age until they are dropped. It advances only when
+     * a release is added, and by one second at most. Releases therefore survive a long outage. Guarded by this object's
+     * monitor.
      */
     private long position;
     /** The time at which the latest release was added. Guarded by this object's monitor. */
     private long lastReplyNanos;
     /**
-     * An index of the entries by owner value. It is built at the first call of {@link #excludeFromReplay}, so that only
-     * applications that reuse owner values pay for it. Guarded by this object's monitor.
+     * Finds a recorded release by the value that its holder had stored in the lock's key. Only
+     * {@link #excludeFromReplay} needs this index, so it is built on first use to save memory. Guarded by this object's
+     * monitor.
      */
     private @Nullable Map<String, Entry> entriesByOwnerValue;
     /**
@@ -197,7 +192,13 @@ final class RecentReleasesForReplay {
     }
 
     private boolean mustDrop(Entry oldest, long now) {
+        // A release that waits to be checked after a reconnect is normally kept beyond the usual age and size limits.
+        // Make no such exception on a server with a request quota, where keys are read at one a second. Full speed
+        // resumes after 15 seconds without a quota error. A long backlog would then use up the quota, and the server
+        // would reject the application's commands.
         if (oldest.dueForCheck && !oldest.isObsolete(now) && !rateLimited.getAsBoolean()) {
+            // When memory is full, drop the oldest release even though it is unchecked. At worst, its key stays locked
+            // until it expires. The newer releases need the room, in case there is another failover.
             return bytes > MAX_BYTES_WHILE_DUE;
         }
         return bytes > MAX_BYTES || position - oldest.position > RETENTION_NANOS;
@@ -211,9 +212,8 @@ final class RecentReleasesForReplay {
     }
 
     /**
-     * Ensures that the release with this key and owner value is not sent again after a failover. The application is now
-     * acquiring or extending the key with the same owner value, so a repeated release would delete its new lock. This
-     * takes effect even if the check after a failover is already reading the key.
+     * Ensures that the release with this key and value is not sent again after a failover. The application is locking
+     * the key with the same value again, so a repeated release would delete its new lock.
      */
     synchronized void excludeFromReplay(LockKey key, String value) {
         if (entriesByOwnerValue == null) {
@@ -223,6 +223,8 @@ final class RecentReleasesForReplay {
         }
         Entry released = entriesByOwnerValue.get(value);
         if (released != null && released.key.equals(key)) {
+            // Flag the release instead of removing it from the list. A task that repeats releases after a failover may
+            // already have taken it from the list, and reads this flag just before sending.
             released.valueKnown.set(true);
         }
     }
@@ -247,9 +249,8 @@ final class RecentReleasesForReplay {
     }
 
     /**
-     * Flags the recent releases of the matching keys, so that Redis is asked whether a failover has undone them. Called
-     * after a reconnect. The checks restart from the latest release, and include any that are left from an earlier
-     * call. Returns false, and changes nothing, if no release matches.
+     * Flags the recent releases of the matching keys, so that each is checked in case a failover has undone it. Called
+     * after a reconnect. Returns false, and changes nothing, if no release matches.
      */
     synchronized boolean tryMarkReleasesDueForCheck(Predicate<String> keysOnTheWire) {
         List<Entry> affected = entries.stream().filter(entry -> keysOnTheWire.test(entry.key.onTheWire())).toList();
@@ -258,6 +259,8 @@ final class RecentReleasesForReplay {
         }
         affected.forEach(entry -> entry.dueForCheck = true);
         passNumber++;
+        // Releases are checked newest first, so go back to the newest. Unchecked releases from an earlier reconnect
+        // keep their flag, and are checked too.
         cursor = CURSOR_START;
         return true;
     }
@@ -291,22 +294,28 @@ final class RecentReleasesForReplay {
     }
 
     /**
-     * Records that the given releases have been checked for being undone by a failover. The next batch of keys then
-     * starts after {@code round}, the batch that contains these releases. A batch in which every check fails never
-     * reaches this method, and so is tried again.
+     * Records that a key has been read in Redis to find out whether a failover has undone its releases. Called only if
+     * that check succeeded.
      *
-     * @param onPrimary false if a read-only server replied. The releases are then kept, to be checked again on the
-     *     primary.
+     * @param round the batch of keys that included this key
+     * @param releases the key's releases that were checked
+     * @param onPrimary false if a read-only server replied. The releases then stay in the list, so that a later
+     *     reconnect can check them on the primary.
      */
     synchronized void onReleasesChecked(KeyBatchToCheck round, List<Entry> releases, boolean onPrimary) {
         long endOfWindow = clock.nanoTime() + RETENTION_NANOS;
         for (Entry release : releases) {
+            // The server that answered may be an old primary that is about to be demoted. So keep the release, to check
+            // it again after the next reconnect. Drop it 15 seconds after its first check on a primary, or frequent
+            // reconnects would repeat the check forever.
             if (onPrimary && endOfWindow - release.obsoleteAtNanos < 0) {
                 release.obsoleteAtNanos = endOfWindow;
             }
         }
         if (round.passNumber == passNumber) {
             releases.forEach(release -> release.dueForCheck = false);
+            // Move on to the next batch of keys. If every read in a batch fails, this line is not reached, and the same
+            // batch is read again.
             cursor = round.nextCursor;
         }
     }

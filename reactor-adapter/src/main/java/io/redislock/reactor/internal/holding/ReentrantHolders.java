@@ -18,15 +18,13 @@ import reactor.util.context.ContextView;
 
 /**
  * Tracks the <i>holders</i> of one lease: the call that acquired it, and the reentrant calls that share it. A holder is
- * <i>open</i> until it ends, and the last holder to end releases the key. A holder's {@link WorkScope} tells whether
- * its work is still running.
+ * <i>open</i> until it ends, and the last holder to end releases the key.
  *
  * <p>An outer call does not wait for its reentrant calls to end. Waiting would delay its result, and would deadlock if
  * that result is a reentrant {@code RedisLock} that the application has yet to release.
  *
- * <p>Closing the {@code ReactiveRedisLocks} waits for this lease until {@link #stopDelayingShutdown} is called. The
- * first phase of closing, which lets running work finish, skips the lease of an elected leader that runs no job. A
- * leader keeps its lease until it is cancelled.
+ * <p>This object also makes the shutdown of the {@code ReactiveRedisLocks} wait. The wait ends when the lease is
+ * released, or when the lease is lost and the work under it has stopped.
  *
  * <p>No application code runs under this object's monitor.
  */
@@ -125,8 +123,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     }
 
     /**
-     * Returns whether the application code that acquired this lease may still be running, although one of its locks
-     * (not necessarily this one) has been revoked.
+     * Returns whether {@code revoke} has cancelled the work that acquired this lease, and that work may still be
+     * running. The work may hold several locks, and revoking any of them cancels it.
      */
     boolean mayRevokedWorkBeRunning() {
         WorkScope work = firstHolder.work;
@@ -153,6 +151,9 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     private void updateDrainBlocker() {
         ShutdownPhaseTracker.PendingOperation ended;
         synchronized (this) {
+            // Shutdown first waits for running work to finish, so make it wait while this lease is in use. The
+            // exception is a lease that only whileLeader uses, because an elected leader normally runs until it is
+            // cancelled.
             if (!isDone() && !isLeaderTermWithoutJobs()) {
                 drainBlocker = drainBlocker == null ? shutdown.delayDrain() : drainBlocker;
                 return;
@@ -161,8 +162,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
             drainBlocker = null;
         }
         if (ended != null) {
-            // Call this outside the monitor. If the shutdown was waiting only for this lease, markDone() runs the
-            // shutdown's next phase on this thread.
+            // markDone() may run the next phase of the library's shutdown on this thread. That phase must not run under
+            // this object's monitor, so the call comes after the synchronized block.
             ended.markDone();
         }
     }
@@ -231,11 +232,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         }
 
         /**
-         * Ends this call's use of the lease, unless it has already ended. Returns whether this call must release the
-         * key, because no other call still uses the lease.
-         *
-         * <p>After the lease is lost, a plain {@code acquire} no longer counts as using it, because the application may
-         * never release a lost lock.
+         * Ends this call's use of the lease, unless it has already ended. Reentrant calls share one lease. Returns true
+         * if this call was the last to use the lease, and so must release the key.
          */
         public boolean endAndCheckIfLast(boolean leaseHeld) {
             synchronized (ReentrantHolders.this) {
@@ -261,6 +259,9 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
                 return hasOpenHolderMatching(other -> other != this) ? HolderExitStatus.LEFT_WHILE_HELD
                         : HolderExitStatus.LEFT_LAST;
             }
+            // The lock is lost, so leave the release to another call only if that call is still running work, as
+            // withLock does. A lock from acquire() must be released by hand, and the application may never do that
+            // after a loss.
             return hasOpenHolderMatching(other -> other != this && other.hasRunningWork())
                     ? HolderExitStatus.LEFT_AFTER_LOSS
                     : HolderExitStatus.LEFT_LAST;
@@ -271,9 +272,9 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         }
 
         /**
-         * Makes closing wait for this release before it cancels the work of {@code whileLeader}. Applies only to a lock
-         * call made inside that work. Such a call emits its result only after its release, so an earlier cancel would
-         * lose the result.
+         * Makes the library's shutdown wait for the given release, if this lock call was made inside the work of
+         * {@code whileLeader}. The lock call emits its result only after the release. Without the wait, the shutdown
+         * could cancel the leader's work first, and the result would be lost.
          */
         public <T> Mono<T> delayDrainIfLeaderJob(Mono<T> release) {
             return !leaderJob ? release : Mono.defer(() -> {

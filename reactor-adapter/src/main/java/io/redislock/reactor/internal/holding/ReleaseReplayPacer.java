@@ -10,12 +10,15 @@ import java.time.Duration;
  * reconnect. The normal pace is sixteen keys every 10 ms, with a pause of one second after a failure.
  *
  * <p>On a server with a low rate limit, that pace would leave no quota for the application. Rate limit errors have no
- * standard text, so this class infers a limit from a <i>cut-off</i>: successful reads followed by an unrecognized
- * error. (A server that is not ready yet fails from the first read.)
+ * standard text, so the library cannot recognize them. An unrecognized error alone is not enough, because it may also
+ * come from a server that is not ready yet. Such a server fails from the first read, whereas a rate-limited server
+ * answers some reads first.
+ *
+ * <p>This class therefore watches for a <i>cut-off</i>: successful reads followed by an unrecognized error.
  * <ol>
- *   <li>After one cut-off, a limit is suspected.
- *   <li>The limit is confirmed by a second cut-off, or if the server also rejects the application's releases.
- *   <li>The pace is then one key a second, until 15 seconds pass without a cut-off.
+ *   <li>After one cut-off, it suspects a rate limit.
+ *   <li>It considers the limit confirmed after a second cut-off, or if the application's releases are rejected too.
+ *   <li>It then allows one key a second, until 15 seconds pass without a cut-off.
  * </ol>
  */
 final class ReleaseReplayPacer {
@@ -37,8 +40,8 @@ final class ReleaseReplayPacer {
      */
     private long lastCutOffNanos;
     /**
-     * Whether a read of a recently released key has succeeded. An unrecognized error after such a success suggests a
-     * rate limit. Reset after that error, and when a new scan of the keys begins. Guarded by this object's monitor.
+     * Whether Redis has answered a read since the last reconnect or suspected rate limit error. A rate-limited server
+     * answers some reads before it fails, unlike a server that is not ready yet. Guarded by this object's monitor.
      */
     private boolean anyKeyChecked;
     /**
@@ -89,13 +92,11 @@ final class ReleaseReplayPacer {
         anyKeyChecked = true;
     }
 
-    /**
-     * Records that the check of a recently released key has failed. Also records whether the server sent an
-     * unrecognized error, which may indicate a rate limit. Apart from timeouts, only unrecognized errors have
-     * {@code outcomeUnknown()} set.
-     */
+    /** Records that the check of a recently released key has failed, so that the next reads are delayed. */
     synchronized void recordFailedKeyRead(Throwable failure) {
         roundFailed = true;
+        // Detect an error reply that the library does not recognize, because it may come from a rate limit in Redis.
+        // StoreFailure reports an unknown outcome for such errors and for timeouts, so exclude the timeouts.
         unfamiliarError |= failure instanceof StoreFailure reply && !reply.isTimeout() && reply.outcomeUnknown();
     }
 

@@ -13,8 +13,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Slows down the retries of releases that a server has rejected, so that they do not use up the server's request quota.
  *
- * <p>Such releases can be numerous. A quota error has no standard text, so the library cannot tell that a rejected
- * acquisition did not run. It therefore follows each one with a release.
+ * <p>A server that is over its quota rejects acquisitions too. Quota errors have no standard text, so the library does
+ * not recognize them. After an unrecognized error, it must assume that the acquisition may have taken the lock, and
+ * sends a release to be safe. The server may reject that release as well, so rejected releases pile up quickly.
  *
  * <p>Releases that got the same error wait in one {@link RetryQueue}, the most urgent first. A queue goes through three
  * states:
@@ -24,12 +25,9 @@ import org.jspecify.annotations.Nullable;
  *   <li>{@code RATE_LIMITED}: it assumes a quota, and sends twenty releases a second while they succeed.
  * </ol>
  *
- * <p>A rate-limited queue also sends one extra release:
- * <ul>
- *   <li>for every two locks that the application releases without queueing;
- *   <li>whenever a retry deletes a lock. This cannot flood the server, because the quota also limits how many locks are
- *       acquired.
- * </ul>
+ * <p>A busy application can fill a queue faster than that. So a queue also sends extra releases, in proportion to the
+ * number of locks that are successfully released. The extra releases cannot flood the server, because the quota also
+ * limits how many locks are acquired.
  */
 final class ReleaseRetryThrottle {
 
@@ -136,9 +134,9 @@ final class ReleaseRetryThrottle {
     }
 
     /**
-     * Speeds up the retries of releases that this server has rejected. Call it when a holder's release has succeeded
-     * without waiting in a retry queue. On every second call, each of the server's retry queues may send one extra
-     * release, so the queues empty faster when the application is busy.
+     * Reports that a lock holder's release has succeeded on this server without waiting in a retry queue. Such queues
+     * resend rejected releases at a slow, fixed rate. Two successes earn each of the server's queues one additional
+     * retry, so that the queues keep up with a busy application.
      */
     void creditQueuesForUnthrottledRelease(Object server) {
         if (hasQueues) {
@@ -204,9 +202,9 @@ final class ReleaseRetryThrottle {
         }
 
         /**
-         * Sends one extra release from this queue for every two releases by lock holders that succeed without queueing.
-         * A busy application needs this extra speed, because it also fills the queue faster: even a failed attempt is
-         * followed by a release, in case it acquired the key.
+         * Counts one successful release that needed no queue. For every two of these, this queue retries one rejected
+         * release without waiting for its timer. The timer alone would be too slow for a busy application, which fills
+         * the queue faster.
          */
         private void addCreditAndDispatchIfEarned() {
             if (++unthrottledReleases % HOLDER_RELEASES_PER_TOKEN == 0) {

@@ -52,13 +52,13 @@ public final class ReleaseSender {
         /** The key was already gone, and no earlier copy of this release command can have deleted it. */
         ABSENT(LockLoss.DELETED),
         /**
-         * The key had another owner's value, and no earlier copy of this release can have run. So the lock had been
-         * lost.
+         * The key belonged to another holder, so the lock had been lost before the release. This outcome is used only
+         * if Redis cannot have run the release twice. Otherwise the first run might have freed the key for that holder.
          */
         OTHER(LockLoss.TAKEN_OVER),
         /**
-         * The key no longer had our owner value. That proves no loss, because an earlier copy of the release may have
-         * deleted the key.
+         * The key was no longer ours, but the release had been sent more than once. Either an earlier send deleted the
+         * key, or the lock had been lost. The library cannot tell which.
          */
         UNCONFIRMED(null),
         /** Redis did not confirm the release in time. */

@@ -72,8 +72,9 @@ public record ReplicaWait(LockStore store, CallbackThreadChooser signals, OwnedK
         }
         Duration positive = Collections.max(List.of(expiry, MIN_EXPIRY));
         return store.prolong(ownedKey.key(), ownedKey.value(), positive, fencing, timeout)
-                // Always report "outcome unknown", even if this command was never sent. The caller's original
-                // acquisition or extension ran before the connection was lost, so its write may still be in Redis.
+                // A failure here becomes the result of the acquisition or extension that is waiting for the replicas.
+                // The primary has already run that write, and Redis may still have it. So report "outcome unknown",
+                // even if prolong() sent nothing.
                 .onErrorMap(StoreFailure.class, failure ->
                         StoreFailure.outcomeUnknown(CONNECTION_LOST_MESSAGE + ": " + failure.getMessage(),
                                 failure.getCause())

@@ -38,24 +38,22 @@ import reactor.util.context.Context;
  * all its holders, so each write to it is expensive.
  *
  * <p>A batch holds releases, renewals, and at most one attempt to acquire the key, which the script applies last. A
- * batch never waits for an earlier reply. It is sent as soon as one of these happens:
+ * batch never waits for the reply to an earlier batch. Its contents decide when it is sent:
  * <ul>
- *   <li>The event loop finishes its current iteration. A batch with only renewals keeps waiting, because a timer thread
- *       adds renewals one by one.
- *   <li>1% of the batch's timeout has passed. This also covers a blocked event loop.
- *   <li>The next command for the key cannot join the batch, for example because the batch is full.
+ *   <li>A batch with a release or an attempt is sent when the event loop finishes its current iteration.
+ *   <li>A batch with only renewals waits for 1% of the command timeout, to collect more renewals. {@link Renewal}
+ *       schedules all renewals of the key for the same moment, but a timer thread adds them one by one.
  * </ul>
  *
- * <p>{@link Renewal} schedules the renewals of such a key at fixed times, without jitter, so that they can share a
- * batch.
+ * <p>The 1% is also the longest wait for any batch, in case the event loop is blocked. A batch is sent early if the
+ * next command for its key cannot join it, for example because the batch is full.
  *
- * <p>These commands are never batched:
- * <ul>
- *   <li>Attempts with a fencing token, the application's calls of {@code extend}, and all Redlock commands.
- *   <li>Renewals during a lock's {@code holdAtLeast} time. A release in that time only shortens the lease, so it must
- *       cancel any renewal that would lengthen the lease again. But a command cannot be cancelled once its batch has
- *       been passed to the {@link LockStore}.
- * </ul>
+ * <p>Attempts with a fencing token, the application's calls of {@code extend}, and all Redlock commands are never
+ * batched.
+ *
+ * <p>Renewals are also sent singly during a lock's minimum hold time, {@code holdAtLeast}. A release in that time only
+ * shortens the lease, and a pending renewal would lengthen it again. The release must therefore cancel the renewal. The
+ * {@link LockStore} can cancel a single command, but cannot take one command out of a batch.
  */
 final class SharedKeyCommandBatcher {
 
@@ -163,7 +161,7 @@ final class SharedKeyCommandBatcher {
     /**
      * A command that waits in a batch, together with the sink for its reply.
      *
-     * @param request either one change of a lease or one acquisition
+     * @param request what the command does: it releases, extends or renews one lease, or it tries to acquire the key
      * @param unbatched the ordinary command, which is sent instead if the batch has no other command
      * @param subscription disposed when the caller cancels, which keeps the command from being sent if it is still
      *     waiting
@@ -233,8 +231,8 @@ final class SharedKeyCommandBatcher {
         /**
          * Adds a command to the batch. If the command does not fit, sends the batch without it and returns false.
          *
-         * @param urgent whether the batch must be sent when the event loop finishes its current iteration, instead of
-         *     waiting for further renewals
+         * @param urgent true to send the batch when the event loop finishes its current iteration. False lets the batch
+         *     wait a little longer to collect more commands.
          */
         boolean tryAdd(BatchedCommand<?> command, boolean urgent) {
             boolean fits;
@@ -290,12 +288,13 @@ final class SharedKeyCommandBatcher {
         /**
          * Sends all commands of the batch in one script call, and passes each command its part of the reply.
          *
-         * @param last the batch's last command, which is the acquisition if there is one. The script call belongs to
-         *     this command's trace.
+         * @param last the batch's last command. The script call is traced as part of this command.
          */
         private void sendAsOneScript(BatchedCommand<?> last) {
             List<LeaseChange> changes = new ArrayList<>();
             commands.forEach(command -> changes.addAll(command.request.changes()));
+            // A batch has at most one attempt to acquire the key, and send() puts that attempt last. So the last
+            // command supplies the attempt's arguments, which are empty if the batch has no attempt.
             SharedKeyBatch batch = new SharedKeyBatch(changes, last.request.tokens(), last.request.expiry());
             Mono.defer(() -> Objects.requireNonNull(store.batches()).runBatch(last.key, batch, timeout))
                     .contextWrite(last.context)
