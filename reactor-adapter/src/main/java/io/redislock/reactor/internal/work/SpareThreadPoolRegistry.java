@@ -9,23 +9,24 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.scheduler.Schedulers;
 
 /**
- * Holds the process's {@link SpareThreadPool}s, which run blocking functions that hold a lock and cannot wait for a
- * thread of their usual scheduler. There is one registry for platform threads and one for virtual threads.
+ * Provides fallback thread pools for blocking functions that run under a lock. A function moves to such a pool if its
+ * usual scheduler is busy or could deadlock. Waiting for that scheduler would keep the lock held and block other
+ * callers.
  *
- * <p>A blocking function may take another lock, and wait for a second blocking function that runs under that lock. In a
- * single pool, the inner function could be queued behind the outer one, and both would wait forever. So each level of
- * nesting has its own pool.
+ * <p>Each level of nesting has its own pool. A blocking function may take a second lock, and wait for an inner function
+ * that runs under that lock. In a single pool, the inner function could be queued behind the outer function, and both
+ * would wait forever.
  *
- * <p>Virtual threads carry a risk. Cancelling a function interrupts its thread, and interrupting a virtual thread
- * closes the socket that it waits on. A function that waits for a database commit could then return, and release its
- * lock, while the database is still committing. Only the application may choose to take that risk. So spare threads are
- * virtual only if the usual scheduler already uses virtual threads.
+ * <p>This class has two instances: one creates platform threads, and the other creates virtual threads. Virtual threads
+ * are used only if the application already uses them for the usual scheduler, because they carry a risk. Cancelling a
+ * function interrupts its thread, and interrupting a virtual thread closes the socket that it waits on. A function that
+ * waits for a database commit could then return and release its lock while the commit is still running.
  */
 final class SpareThreadPoolRegistry {
 
     /**
-     * The limit on the threads in each pool, a little more than the 200 threads of a servlet container. Pools for
-     * nested lock calls use {@link #runningTopLevelFunctions} as their limit if that is greater.
+     * The normal maximum size of one fallback thread pool for blocking functions. The value is a little more than the
+     * 200 request threads of a typical servlet container.
      */
     static final int THREADS_PER_LEVEL = 256;
 
@@ -41,9 +42,8 @@ final class SpareThreadPoolRegistry {
     private static final SpareThreadPoolRegistry VIRTUAL = createVirtualIfSupported();
 
     /**
-     * The number of blocking functions that are running under a lock on this kind of thread, not counting nested ones.
-     * Each may need a thread for a nested lock call at the same time. So a pool for nested calls may grow to this size,
-     * even beyond {@link #THREADS_PER_LEVEL}.
+     * The number of the application's blocking functions that are running under a lock, not counting functions nested
+     * in others. Platform threads and virtual threads each have their own count.
      */
     final AtomicInteger runningTopLevelFunctions = new AtomicInteger();
     private final ThreadFactory factory;
@@ -70,6 +70,8 @@ final class SpareThreadPoolRegistry {
      * it waits for a lock call that runs another blocking function, that function has level 1, and so on.
      */
     SpareThreadPool poolForNestingLevel(int level) {
+        // All running outermost functions may make a nested lock call at the same time, and each call needs a thread.
+        // So a pool for nested calls may grow to one thread per outermost function.
         return poolsByLevel.computeIfAbsent(level, absent ->
                 new SpareThreadPool(this::newThread, () -> level == 0 ? THREADS_PER_LEVEL
                         : Math.max(THREADS_PER_LEVEL, runningTopLevelFunctions.get())));

@@ -13,13 +13,18 @@ import reactor.core.scheduler.Scheduler;
 import reactor.util.context.Context;
 
 /**
- * The last operator of every call. It restores the caller's thread-locals while it delivers a signal. This is needed
- * because a signal may arise on another caller's thread, for example when that caller releases the lock.
+ * Restores the caller's thread-locals while it delivers the result of a lock call to that caller. The result may arrive
+ * on another caller's thread, for example the thread that has just released the lock.
  *
- * <p>It restores the trace ({@link CallerTracingContext}) and the {@link BlockingWorkThreadMarker}, which identifies
- * the blocking function, if any, that made the call while running under a lock.
+ * <p>Two thread-locals are restored:
+ * <ul>
+ * <li>The caller's trace ({@link CallerTracingContext}).
+ * <li>The {@link BlockingWorkThreadMarker}, which is set if the caller is itself blocking code that runs under a lock.
+ *     The library uses this marker to recognize nested lock calls.
+ * </ul>
  *
- * <p>Every signal is passed on, even after a cancel, so this operator cannot drop an acquired lock.
+ * <p>This subscriber is the last operator of every call. It passes on every signal, even after a cancel, so it cannot
+ * drop an acquired lock.
  */
 public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T>, Subscription {
 
@@ -30,9 +35,8 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
     private final Context context;
     private Subscription upstream = Operators.emptySubscription();
     /**
-     * The thread that is inside {@code subscribe}; {@code null} afterwards. Signals on that thread skip restoring the
-     * caller's trace. The thread already has the trace, and a tracing agent might clear a restored trace after the
-     * signal. Not volatile, because the value matters only to the thread that wrote it.
+     * The caller's thread while it is inside {@code subscribe}; {@code null} afterwards. Not volatile, because the
+     * value matters only to the thread that wrote it.
      */
     private @Nullable Thread subscribingThread;
 
@@ -75,9 +79,8 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
         return new AssemblyHookApplyingMono<T>() {
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
-                // Only a tracing agent needs the caller's trace to be captured. An agent is recognized by its Reactor
-                // assembly hook, which wraps this Mono. Micrometer has no such hook, but its trace travels in the
-                // Reactor context anyway.
+                // Capture the caller's trace only if a Reactor hook has wrapped this Mono, which indicates a tracing
+                // Java agent. Micrometer's tracing needs no capture, because its trace travels in the Reactor context.
                 CallerTracingContext trace = isWrappedByHook() ? CallerTracingContext.capture() : null;
                 ThreadLocalRestoringSubscriber<T> signals = new ThreadLocalRestoringSubscriber<>(actual, trace,
                         configured != null);
@@ -137,6 +140,8 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
     private <S> void deliverInCallerContext(BiConsumer<CoreSubscriber<? super T>, S> signal, S argument) {
         BlockingWorkThreadMarker previous = BlockingWorkThreadMarker.swapCurrent(blockingCaller);
         try {
+            // A thread that is still inside subscribe() already has the caller's trace, so do not restore it there.
+            // Some tracing agents clear the thread-local after a restore, which would erase that thread's own trace.
             if (trace == null || subscribingThread == Thread.currentThread()) {
                 signal.accept(actual, argument);
             } else if (hasScheduler) {

@@ -30,9 +30,13 @@ public interface UndecoratedGrantedLock extends WorkGuard {
     boolean isReleasedByHolder();
 
     /**
-     * Records that the application has begun to use the lock. From now on, {@link LockOptions#holdAtLeast} applies. If
-     * the call has acquired several keys, {@code maxHold} also starts only now, so that the time spent waiting for the
-     * other keys does not count toward it.
+     * Records that the lock has reached the application, or that the application's code is starting under it. This puts
+     * two options into effect:
+     * <ul>
+     * <li>{@link LockOptions#holdAtLeast}, the minimum time for which the key stays locked.
+     * <li>{@code maxHold}, the maximum time, if the call locks several keys. Starting it earlier would count the wait
+     *     for the other keys.
+     * </ul>
      */
     void onUsed();
 

@@ -23,13 +23,17 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * Keeps the lock of one call, such as {@code withLock}, until all <i>work</i> (the application's code under the lock)
- * has stopped. This object, the call's <i>scope</i>, counts the running parts of the work. The lock is renewed until
- * the count reaches zero, and is then released. The work finds its scope in the Reactor context.
+ * Keeps the lock of one call, such as {@code withLock}, until all <i>work</i> has stopped. The work is the
+ * application's code that runs under the lock.
  *
- * <p>A cancel does not stop work at once: for example, a transaction still rolls back. Releasing the lock at the cancel
- * would let the next holder in too early. So each such part calls {@link #deferRelease}, and disposes of the returned
- * {@code Disposable} when it has stopped. The lock can still be lost meanwhile, for example if its key expires.
+ * <p><b>The problem.</b> A cancel does not stop work at once: for example, a transaction still has to roll back.
+ * Releasing the lock at the cancel would let the next holder in during the rollback.
+ *
+ * <p><b>The design.</b> Each call has one object of this class, its <i>scope</i>, which counts the running parts of the
+ * work. A part such as a transaction finds the scope in the Reactor context, and calls {@link #deferRelease} to raise
+ * the count. When the part has stopped, it disposes of the returned {@code Disposable} to lower the count. At zero, the
+ * lock is released, and the scope has ended for good. Until then the lock is renewed, although it can still be lost,
+ * for example if its key expires.
  *
  * <pre>
  *   the work's publisher   begin (+1) ------------- cancelled (-1)
@@ -37,35 +41,22 @@ import reactor.util.context.ContextView;
  *   the lock               held ---------------------------------------------------- released
  * </pre>
  *
- * <p><b>Who uses a scope.</b> The <i>operator</i>, such as {@link WorkSubscriber}, runs the work. The <i>engine</i>
- * acquires the locks in Redis. The operator calls the engine only through the public API, which the application may
- * have wrapped in decorators. Anything else, such as which timers to use, passes between them through the scope.
- * {@link CallContext} lists everything that the library puts in the Reactor context.
- *
  * <p><b>The order of calls.</b>
  * <ol>
- * <li>The operator creates the scope, and requests the lock in the context from {@link #contextForAcquisition}. A
- *     candidate in a leader election first calls {@link #markAsLeaderTerm}.
- * <li>For each key, the engine calls {@link #attachEngine}, and later passes the acquired
- *     {@link UndecoratedGrantedLock} to {@link #addGrant}. Mocked locks call neither method.
- * <li>The operator receives a {@link WorkGuard}, which may stand for several locks or for a decorated one. It calls
- *     {@link #begin} and {@link #markLocksInUse}, and runs the work in the context from {@link #contextForWork}.
- * <li>The operator calls {@link #exitAndReleaseIfLast} when the work has ended or was cancelled. Whoever brings the
- *     count to zero releases the lock. The scope has then <i>ended</i> for good.
+ * <li>{@code withLock} creates the scope, and requests the lock in the Reactor context from
+ *     {@link #contextForAcquisition}.
+ * <li>The code that acquires the lock finds the scope in that context. For each key, it supplies the library's clock
+ *     ({@link #attachEngine}) and then the acquired lock ({@link #addGrant}). Both travel through the scope because the
+ *     application may have put its own decorators between {@code withLock} and that code.
+ * <li>{@code withLock} calls {@link #begin} and {@link #markLocksInUse}, and runs the work in the Reactor context from
+ *     {@link #contextForWork}.
+ * <li>When the work's publisher ends or is cancelled, {@code withLock} lowers the count with
+ *     {@link #exitAndReleaseIfLast}.
  * </ol>
  *
- * <p><b>Nesting.</b> If the work requests another lock, that call gets an inner scope. The outer locks wait for the
- * inner call only if {@code deferRelease} or {@link #deferReleaseOfEnclosingLocks} is called on the inner scope. An
- * inner scope can also find the outer locks ({@link #findGrantsForKey}) and learn of their loss
- * ({@link #enclosingLockLosses}).
- *
- * <p><b>Revocation.</b> When a lock is revoked (taken away from its holder), its key may be deleted only after the work
- * has stopped. So {@link #deferRelease(ActivityAwaitedAfterCancel)} records a blocking function, coroutine or
- * transaction in this scope and all outer ones. {@link RevokedWorkStopTracker} checks whether each such
- * {@link ActivityAwaitedAfterCancel} has stopped.
- *
- * <p><b>After the end.</b> An ended scope drops its references to its locks, because a Reactor context can outlive the
- * work. {@code deferRelease} then applies to the nearest outer scope that still runs, if any.
+ * <p><b>Nesting.</b> If the work requests another lock, that call gets an inner scope. By default, the outer lock's
+ * release does not wait for the inner work. It waits once {@code deferRelease} or {@link #deferReleaseOfEnclosingLocks}
+ * has been called on the inner scope.
  *
  * <p><b>Threads.</b> Any thread may call {@code deferRelease} or dispose of its result. The scope's monitor guards the
  * count. An inner scope's monitor is taken before an outer scope's. Neither the application's code nor the release runs
@@ -154,7 +145,7 @@ public final class WorkScope extends RevokedWorkStopTracker {
 
     /**
      * Records that the work is that of an elected leader ({@code whileLeader}). Unlike other work under a lock, it is
-     * not expected to end by itself.
+     * not expected to end by itself. Call this method before requesting the lock.
      */
     public void markAsLeaderTerm() {
         leaderTerm = true;
@@ -165,11 +156,10 @@ public final class WorkScope extends RevokedWorkStopTracker {
     }
 
     /**
-     * Gives this scope the clock and the shutdown check of the {@code ReactiveRedisLocks}. Called when the lock for
-     * this scope is requested.
+     * Stores the clock of the {@code ReactiveRedisLocks}, and a function that tells whether it is shutting down. Called
+     * each time this {@code withLock} or similar call requests a key, unless the locks are mocked.
      *
-     * @param nestedCall whether the request comes from code that is already running under a lock; see
-     *     {@link CallContext#isInsideRunningWork}
+     * @param nestedCall whether the request comes from code that is already running under a lock
      */
     public void attachEngine(EngineHooks services, boolean nestedCall) {
         engine = services;
@@ -233,13 +223,14 @@ public final class WorkScope extends RevokedWorkStopTracker {
     // ---- running ---------------------------------------------------------------------------------------------------
 
     /**
-     * Records that the work is starting under the acquired lock. The work counts as running until
+     * Records that the application's code is starting under the acquired lock. The lock is then kept at least until
      * {@link #exitAndReleaseIfLast} is called.
      *
      * <p>Check {@link WorkGuard#isAcquired()} afterwards, because a shutdown may have released the lock just before
      * this call.
      *
-     * @param release releases the lock; called once, on the last thread to finish its share of the work
+     * @param release releases the lock; called once, on whichever thread reports that nothing runs under the lock any
+     *     more
      */
     public synchronized void begin(WorkGuard acquired, Runnable release) {
         runningCount = 1;
@@ -310,9 +301,11 @@ public final class WorkScope extends RevokedWorkStopTracker {
     }
 
     /**
-     * Like {@link #deferRelease()}, but also records the activity (such as a blocking function or a transaction) as
-     * running under this lock and all enclosing locks. If one of these locks is revoked, the record shows whether its
-     * work has stopped. Only then may its key be deleted.
+     * Keeps this call's lock and all enclosing locks held for an activity, such as a transaction, until the returned
+     * {@code Disposable} is disposed.
+     *
+     * <p>This method also registers the activity with each of those locks. If a lock is revoked (taken from its
+     * holder), the library deletes its Redis key only after the registered activities have stopped.
      */
     public Disposable deferRelease(ActivityAwaitedAfterCancel activity) {
         Disposable hold = deferRelease();
@@ -457,11 +450,11 @@ public final class WorkScope extends RevokedWorkStopTracker {
     }
 
     /**
-     * An immutable linked list of weak references to the locks that one call has acquired.
+     * An immutable linked list of weak references to the lock objects that one call has acquired.
      *
-     * <p>If the application abandons a lock without releasing it, the library stops renewing the lock once it is
-     * garbage collected. A strong reference here would keep the lock alive forever, because the renewed lease refers to
-     * this list through its Reactor context.
+     * <p>The library detects that the application has abandoned a lock when the lock object is garbage collected. It
+     * then stops renewing the key in Redis. The renewal task can reach this list, so strong references here would keep
+     * an abandoned key locked forever.
      */
     private static final class WeakGrantList extends WeakReference<UndecoratedGrantedLock> {
 

@@ -22,8 +22,13 @@ import reactor.util.context.Context;
  * must stay held until such a call returns. A {@link WorkScope} therefore counts the calls in progress, and delays the
  * release until none is left.
  *
- * <p>Reactor's {@code usingWhen} cannot be used instead, for three reasons. It releases before it cancels the work. It
- * does not pass a cancel on during its first request. And after a fatal error, it neither releases nor signals.
+ * <p>Reactor's {@code usingWhen} cannot be used instead, for three reasons:
+ * <ul>
+ * <li>On a cancel, it releases the lock first, and only then cancels the work.
+ * <li>It cannot cancel work that emits synchronously, because it holds a cancel back until its first {@code request} to
+ *     the work has returned.
+ * <li>After a fatal error, such as a {@code LinkageError}, it neither releases the lock nor signals the caller.
+ * </ul>
  *
  * <p>This object's monitor guards only its fields. The application's code never runs under the monitor.
  */
@@ -247,8 +252,8 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
     private void abortWorkAndSignalLoss(Throwable loss) {
         tryAbortWork(loss);
         if (scope.isRunning()) {
-            // Report the loss without waiting for the release. The part of the work that is still running may never
-            // end, and must not keep the caller waiting.
+            // The caller normally gets its error after the release, which waits until the application's code has
+            // stopped. That code is still running and may never stop, so report the lost lock now.
             signalOutcomeOnce(loss);
         }
     }

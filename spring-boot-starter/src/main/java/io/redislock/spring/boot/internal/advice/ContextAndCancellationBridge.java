@@ -35,11 +35,15 @@ import reactor.util.context.ContextView;
 public final class ContextAndCancellationBridge {
 
     /**
-     * Gives the method the Reactor context of the enclosing lock or transaction, and cancels the method when that lock
-     * or transaction ends. This interceptor goes after advice such as {@code @Cacheable}, which may not pass on the
-     * context or a cancellation. It works only in the advice chain of a {@link RepeatableInvocation}.
+     * An interceptor that gives the method the Reactor context of the enclosing lock or transaction. It also cancels
+     * the method when that lock or transaction ends.
+     *
+     * <p>Advice such as {@code @Cacheable} may drop both the context and the cancellation. So this interceptor sits
+     * between that advice and the method.
      */
     public static final MethodInterceptor INNER_INTERCEPTOR = call ->
+            // This interceptor needs the caller's Reactor context and cancellation, which only the library's own
+            // invocation class carries. So it must not be used with Spring's plain invocations.
             ((RepeatableInvocation) call).contextAndCancellationBridge()
             .proceedUnlessEnded(call);
 
@@ -75,8 +79,9 @@ public final class ContextAndCancellationBridge {
                     // hide() keeps doOnTerminate from seeing a Reactor ConditionalSubscriber. With such a subscriber,
                     // it would throw a fatal error, such as a LinkageError, instead of passing it to onError.
                     .hide()
-                    // On cancellation, cancel the intercepted method directly, because advice such as @Cacheable may
-                    // not pass the cancellation on. doFinally runs only after that advice has been cancelled.
+                    // Advice such as @Cacheable may not pass a cancellation on, so cancel the intercepted method
+                    // directly. Unlike doOnCancel, doFinally lets the advice receive the cancellation before the method
+                    // is stopped.
                     .doFinally(signal -> bridge.markEndedAndCancelMethod())
                     .contextWrite(inner -> inner.put(ContextAndCancellationBridge.class, bridge));
         });
@@ -107,8 +112,7 @@ public final class ContextAndCancellationBridge {
             @Override
             public void subscribe(CoreSubscriber<? super Object> actual) {
                 // A cache may return this publisher to a later call, after the original call has ended. The method must
-                // then run under the later call's lock or transaction, so take the bridge from the subscriber's
-                // context.
+                // then run under the later call's lock or transaction, so use that call's context and cancellation.
                 ContextAndCancellationBridge laterBridge = ended
                         ? actual.currentContext().getOrDefault(ContextAndCancellationBridge.class, null) : null;
                 (laterBridge == null ? ContextAndCancellationBridge.this : laterBridge)

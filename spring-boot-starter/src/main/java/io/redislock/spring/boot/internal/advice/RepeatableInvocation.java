@@ -22,9 +22,11 @@ public final class RepeatableInvocation extends ReflectiveMethodInvocation {
     private @Nullable MethodInterceptor replacementJoinpoint;
     private @Nullable ContextAndCancellationBridge bridge;
     /**
-     * Whether {@link #proceed} may move this object to the next interceptor. The flag is true only for the first call
-     * on a new copy. Any other call proceeds with a new copy instead, so that advice can proceed repeatedly from the
-     * same position.
+     * Whether the next {@link #proceed} advances this object itself along the advice chain.
+     *
+     * <p>Normally {@code proceed} clones this invocation and advances only the clone, so that advice can proceed again
+     * from the same position. It sets this flag on the clone for that one step, or the clone would clone itself in
+     * turn.
      */
     private boolean advancing;
 

@@ -105,6 +105,8 @@ final class LockedAnnotationScanner {
 
     private static void scanDeclaredMethods(Class<?> type, Class<?> bean, ScanResult found) {
         try {
+            // @Locked on a class locks nothing, so report it as a mistake. Tolerate it if every reactive method has its
+            // own @Locked, because the class may just need a composed annotation that includes @Locked.
             if (!findLockedAnnotations(type).isEmpty() && !isEveryReactiveMethodLocked(type)) {
                 found.violations().add(new AuditViolation(type.getName(), "it is on the class, where it locks nothing",
                         "Move the annotation to each method that needs the lock."));
@@ -134,9 +136,7 @@ final class LockedAnnotationScanner {
     }
 
     /**
-     * Returns whether every reactive instance method of the class has its own {@code @Locked}. Only then is a
-     * {@code @Locked} on the class itself allowed, although it locks nothing. It may be part of a composed annotation
-     * that the class needs for other reasons.
+     * Returns whether the class has {@code @Locked} methods, and every reactive instance method is among them.
      */
     private static boolean isEveryReactiveMethodLocked(Class<?> type) {
         Collection<LockedAnnotationDeclaration> own = LockedAnnotationDeclaration.findAllIn(type).values();

@@ -27,8 +27,11 @@ final class LockedBeanWarnings {
     private final Set<Class<?>> examinedClasses = ConcurrentHashMap.newKeySet();
     private final Map<Method, LockedMethodWarnings> warningsByMethod = new ConcurrentHashMap<>();
     /**
-     * Maps a {@code @Locked} method to the name of a controller bean that declares or inherits it. The map is used to
-     * warn if a controller and its HTTP client inherit the same annotation, so that both would take the lock.
+     * Maps a {@code @Locked} method to the name of a controller bean that declares or inherits it.
+     *
+     * <p>The map is used to warn if a controller and a declarative HTTP client implement the same {@code @Locked}
+     * interface method. The client would take the lock and call the controller, which would then wait for that same
+     * lock.
      */
     private final Map<Method, String> controllers = new ConcurrentHashMap<>();
     /**

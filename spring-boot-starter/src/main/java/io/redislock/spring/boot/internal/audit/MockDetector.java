@@ -23,9 +23,12 @@ final class MockDetector {
     }
 
     /**
-     * Guesses whether a singleton that has bypassed the bean post-processors is a {@code @TestBean} fake. Spring Test
-     * does not mark its fakes, but it does leave the real bean's definition in place. So the guess is yes if the test
-     * overrides any bean and this name has a definition.
+     * Guesses whether a singleton that has bypassed the bean post-processors is a {@code @TestBean} fake, which Spring
+     * Test does not mark.
+     *
+     * <p>A singleton that the application registers by hand normally has no bean definition, whereas a fake keeps the
+     * replaced bean's definition. So this method returns true if the bean has a definition and the test uses bean
+     * overrides.
      */
     static boolean mayBeTestBeanOverride(ConfigurableListableBeanFactory beans, String name) {
         return beans.containsLocalBean(BEAN_OVERRIDE_REGISTRY_NAME) && beans.containsBeanDefinition(name);

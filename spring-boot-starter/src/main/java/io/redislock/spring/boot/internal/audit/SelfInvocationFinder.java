@@ -136,9 +136,9 @@ final class SelfInvocationFinder {
         boolean ofBean = hierarchyNames.contains(call.owner());
         boolean nested = !ofBean && hierarchyNames.stream().anyMatch(outer -> call.owner().startsWith(outer + "$"));
         if (nested && call.name().equals("<init>")) {
-            // If the bean is a constructor argument, assume that it ends up in the field "receiver". Kotlin stores it
-            // there for a method reference such as this::pay. The assignment is in a superclass constructor, which this
-            // scan does not read.
+            // For a method reference such as this::pay, Kotlin generates a class whose constructor receives the bean. A
+            // superclass, which this scan does not read, stores the bean in the field "receiver". So whenever a nested
+            // class's constructor receives the bean, assume that this field holds it.
             Set<Object> fields = new HashSet<>(call.beanSlots().isEmpty() ? Set.of() : Set.of("receiver"));
             fields.addAll(call.beanSlots());
             scanMethodBytecode(call.owner(), call.name() + call.descriptor(), () -> fields, onward);

@@ -153,15 +153,15 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
         } else if (opcode >= IRETURN && opcode <= RETURN || opcode == ATHROW) {
             reachable = false;
         } else {
+            // The simulated stack records only which slots hold the bean. The remaining opcodes, such as arithmetic,
+            // never replace the bean with their result, so resizing the stack is enough.
             resizeStackBy(stackDelta(opcode));
         }
     }
 
     /**
-     * Returns the number of slots by which an instruction grows the operand stack, or a negative number if it shrinks.
-     *
-     * <p>The net change is enough, because the visitor tracks only which slots hold {@code this}. None of these
-     * instructions overwrites such a slot with its result.
+     * Returns the net change in the size of the operand stack, in slots, for a simple instruction such as an addition
+     * or an array access.
      */
     private static int stackDelta(int opcode) {
         if (opcode >= I2L && opcode <= DCMPG) {

@@ -28,8 +28,9 @@ import org.springframework.scheduling.annotation.Scheduled;
 record UnproxiedCallbackTriggerAnnotation(String annotation, boolean certainToCall) {
 
     /**
-     * The annotations whose methods bypass the proxy when their bean is in a circular reference, by class name. Each
-     * value lists the property prefixes under which {@code auto-startup=false} stops Spring from calling those methods.
+     * Maps the class name of each known job or listener annotation, such as {@code @KafkaListener}, to its Spring Boot
+     * property prefixes. Setting {@code auto-startup=false} under such a prefix stops Spring from calling the annotated
+     * methods.
      */
     private static final Map<String, List<String>> PROPERTY_PREFIXES_BY_ANNOTATION = Map.of(
             Scheduled.class.getName(), List.of(),

@@ -15,14 +15,15 @@ import reactor.core.publisher.Signal;
  * One caller's invocation of {@link Cache#retrieve(Object, Supplier)} on the underlying cache. It runs at most once,
  * and is never cancelled.
  *
- * <p>If the entry is evicted during the load, the value is <i>outdated</i>: the caller gets it, but the cache must not
- * store it. To prevent the store, this class makes the loader fail with {@link SkipCachingStaleValueException}. The
- * caller still gets the loaded value if a custom cache reacts with a fallback value or a retry.
+ * <p>If the entry is evicted during the load, the loaded value may be stale, so the cache must not store it. To prevent
+ * the store, this class makes the loader fail with a {@link SkipCachingStaleValueException} that carries the value.
+ * This class then catches the exception and returns the value to its caller. It does so even if a custom cache has
+ * reacted to the failure with a fallback value or a retry.
  *
  * <p>A load normally holds a Redis lock for its entry. Other application instances announce an eviction by deleting
- * that lock, but Redis does not always report the deletion. So just before the value is stored, the load extends the
- * lock to see whether it was deleted. If the extension fails for another reason, such as a timeout, the value is
- * stored.
+ * that lock, but Redis does not always report the deletion. So just before the value is stored, the load tries to
+ * extend the lock, which fails if the lock was deleted. If the extension fails for another reason, such as a timeout,
+ * the value is stored.
  */
 final class CacheEntryLoad<T> {
 
@@ -59,9 +60,8 @@ final class CacheEntryLoad<T> {
 
     Mono<T> loadUnderLock(RedisLock lock, Duration expiry) {
         begun = true;
-        // If the entry is evicted during the load, callLoader throws so that the stale value is not cached. The callers
-        // still get the value. This is for Redis caches only: other caches may log that exception or pass it to other
-        // callers.
+        // This check makes the loader throw if the entry was evicted during the load, so that the stale value is not
+        // stored. Enable it only for Redis caches: other caches may log the exception or pass it to other callers.
         if (RedisCacheWriterAndName.of(entry.cache()).isPresent()) {
             lockDeletionCheck = lock.extend(expiry).onErrorReturn(false)
                     .map(extended -> ExpectedLockDeletionMarker.wasDeleted(lock));

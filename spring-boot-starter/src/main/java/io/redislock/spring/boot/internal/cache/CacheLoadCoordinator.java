@@ -13,8 +13,8 @@ import org.springframework.beans.factory.ObjectProvider;
 import reactor.core.publisher.Mono;
 
 /**
- * Lets only one application instance at a time load a cache entry. Also makes sure that a caller who arrives after an
- * eviction does not get a value whose load began before that eviction.
+ * Lets only one application instance at a time load a cache entry, by means of a Redis lock for that entry. Also keeps
+ * a load that began before an eviction from serving the callers who arrive after it.
  *
  * <p>An application typically changes a row and then evicts its cache entry. With a plain cache, the next caller runs
  * its own loader and sees the new row. With a lock, that caller might instead wait for a load that has already read the
@@ -26,9 +26,12 @@ import reactor.core.publisher.Mono;
  *   instance B        changes the row, evicts, deletes the lock -- locks -- reads the new row -- stores
  * </pre>
  *
- * <p>An eviction may run on an event loop, so it does not wait until the lock is deleted. If the load runs on the
- * evicting instance, the eviction also notifies that load directly. Clearing a whole cache affects only the loads on
- * the instance that clears it, because an instance does not know which entries the others are loading.
+ * <p>The lock is deleted in the background, because an eviction may run on an event loop and must not block. A load on
+ * another instance can therefore still serve its old value until the deletion reaches Redis. A load on the evicting
+ * instance has no such gap, because the eviction marks it as stale at once.
+ *
+ * <p>Clearing a whole cache affects only the loads on the instance that clears it. That instance does not know which
+ * entries the other instances are loading, so it cannot delete their locks.
  */
 public final class CacheLoadCoordinator {
 

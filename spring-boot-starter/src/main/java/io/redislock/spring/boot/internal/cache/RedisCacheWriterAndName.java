@@ -16,8 +16,8 @@ record RedisCacheWriterAndName(RedisCacheWriter writer, String name) {
             return cache.getNativeCache() instanceof RedisCacheWriter writer
                     ? Optional.of(new RedisCacheWriterAndName(writer, cache.getName())) : Optional.empty();
         } catch (RuntimeException | Error none) {
-            // Spring's caching advice does not need getNativeCache(), so a custom cache may leave it unimplemented. In
-            // Kotlin, such a method throws an Error.
+            // A custom cache may leave getNativeCache() unimplemented, because Spring's caching advice does not need
+            // it. Error is caught too, because Kotlin's TODO() stub throws NotImplementedError.
             return Optional.empty();
         }
     }

@@ -21,18 +21,17 @@ import reactor.core.publisher.Sinks;
  * One call of {@link Cache#retrieve(Object, Supplier)} on a cache that lets only one caller at a time load a missing
  * entry.
  *
- * <p>Each caller has its own {@link CacheEntryLoad}, which checks the cache and, on a miss, loads and stores the value.
- * One caller runs its load under the entry's lock, while the others in this process wait. What a waiting caller does
- * next depends on the outcome:
+ * <p>On a miss, one caller takes the entry's lock, loads the value and stores it. The other callers in this process
+ * wait. What a waiting caller does next depends on the outcome:
  * <ul>
- * <li>The load ends: the caller gets a copy of the value or failure, if it is known to use the same cache and Redis
- *     key. Otherwise it runs its own load, which usually finds the value cached.
+ * <li>The load ends: the caller gets a copy of the value or failure.
  * <li>The entry is evicted or the lock is lost: the caller starts over.
- * <li>The lock stays busy or is unavailable: the caller runs its own load without the lock.
+ * <li>The lock stays busy or is unavailable: the caller loads the entry itself, without the lock.
  * </ul>
  *
- * <p>Failures of the cache and the loader are wrapped as values. An error from {@code singleFlight} therefore always
- * means a problem with the lock.
+ * <p>Different entries can have the same lock, for example if a custom cache adds a tenant to its keys. So a waiting
+ * caller takes the copy only if both callers are known to use the same cache and Redis key. Otherwise the waiting
+ * caller retrieves its entry itself, and usually finds the value cached.
  */
 final class SingleFlightCacheCall<T> {
 
@@ -74,12 +73,11 @@ final class SingleFlightCacheCall<T> {
     /**
      * Returns the entry's value from the cache. On a miss, one caller loads the value, and the other callers wait for
      * it.
-     *
-     * <p>{@code singleFlight} asks for the cached value again later, for example once it has the lock. Those repeats
-     * report a miss without reading the cache. That is safe, because {@code CacheEntryLoad} checks the cache before it
-     * calls the loader.
      */
     Mono<T> getFromCacheOrLoad() {
+        // The cache lookup below is subscribed to again later, for example once the lock is acquired. Only the first
+        // subscription reads the cache. Further reads would be redundant, because the load itself checks the cache
+        // first.
         AtomicBoolean lookedUp = new AtomicBoolean();
         return joinFlight(1, options, Mono.defer(() -> lookedUp.getAndSet(true) ? Mono.empty() : lookUpInCache()));
     }
@@ -99,6 +97,8 @@ final class SingleFlightCacheCall<T> {
     }
 
     private Mono<T> joinFlight(int flightNumber, LockOptions waitOptions, Mono<Outcome<T>> lookup) {
+        // Failures of the cache and the loader arrive as Outcome values, so an error signal here always means a problem
+        // with the lock.
         return Mono.defer(() -> locks.singleFlight(entry.lockKey(), waitOptions, lookup, this::loadUnderLock))
                 .contextWrite(ExpectedLockDeletionMarker::mark)
                 .map(this::resultFromFlightOutcome)
@@ -116,8 +116,7 @@ final class SingleFlightCacheCall<T> {
 
     /**
      * Loads the cache entry under its lock, for all callers in this process that wait for the entry. Completes empty if
-     * the value could be stale, so that the other callers try again. That happens if the entry is evicted during the
-     * load, or if this caller has already begun to load without the lock.
+     * the value could be stale, for example after an eviction, so that the waiting callers try again.
      */
     private Mono<Outcome<T>> loadUnderLock(RedisLock lock) {
         if (load.hasBegun()) {

@@ -25,11 +25,11 @@ final class SingleFlightCacheDecorator extends TransactionAwareCacheDecorator {
     private final LoadInvalidatingCacheUpdater updater;
     private final Runnable onUnfixedKey;
     /**
-     * A shortcut for loads, straight to the {@code RedisCache} inside {@code cache}. The shortcut computes the Redis
+     * A direct route to the {@code RedisCache} inside the wrapped cache, used for loads. This route computes the Redis
      * key on the caller's thread, which matters if the key depends on a thread-local, such as a tenant.
      *
-     * <p>It is set only if {@code cache} is a {@code TransactionAwareCacheDecorator} around a plain {@code RedisCache},
-     * and leaves loads unchanged.
+     * <p>The field is {@code null} unless the wrapped cache merely forwards loads to a plain {@code RedisCache}, as
+     * Spring's {@code TransactionAwareCacheDecorator} does.
      */
     private final @Nullable SingleFlightRedisCache plainRedisCache;
 
