@@ -4,14 +4,15 @@ import java.time.Duration;
 import java.util.OptionalLong;
 
 /**
- * A snapshot of a lock that this locks instance holds, including what must end before the lock is released.
+ * A snapshot of a lock that is held through one {@code ReactiveRedisLocks}, including what must end before the lock is
+ * released.
  *
  * @param key the key as the caller gave it, without the configured prefix
  * @param heldFor the time since the lock was acquired
  * @param remaining the time until the lease expires unless it is extended, measured by the local clock
  * @param fencingToken the lock's fencing token, or empty if the lock is not fenced
- * @param waitsFor what must end before the lock is released. If several stages apply, the latest in the order of
- *     {@link Stage} is reported: for example, {@code COMMIT} rather than {@code WORK}.
+ * @param waitsFor the activity that must end before the lock is released, such as the application's work or a commit.
+ *     If several activities are running, this is the one that {@link Stage} declares last.
  * @param revoked whether the lock was revoked, in which case it is kept only until its work has ended
  */
 public record LocalHold(String key, Duration heldFor, Duration remaining, OptionalLong fencingToken, Stage waitsFor,

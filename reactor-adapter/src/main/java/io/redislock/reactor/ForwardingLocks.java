@@ -19,16 +19,15 @@ import reactor.core.publisher.Mono;
  * <p><b>Acquiring.</b> To see or change every acquisition of a {@code RedisLock}, override both {@link #acquire(String,
  * LockOptions)} and {@link #acquireOrFail(String, LockOptions)}; neither calls the other. The shorter overloads go
  * through your overrides, as do {@code withLock}, {@code withLocks}, {@code whileLeader}, {@code singleFlight} and the
- * other methods that run work. An override must pass the subscriber's context on, and must not drop an emitted lock.
+ * other methods that run work. An override must pass the subscriber's Reactor context on to the delegate. It must also
+ * emit every lock that the delegate emits, because the caller cannot release a lock that it never receives.
  *
- * <p><b>Finishing on cancel.</b> Set {@link LockOptions#finishOnCancel()} in the caller's options, or override
- * {@link #defaults()}. Adding it in {@code acquire} or {@code acquireOrFail} is too late for methods such as
- * {@code withLock}, which read the option before they acquire.
+ * <p><b>Finishing on cancel.</b> The option {@link LockOptions#finishOnCancel()} lets work run to its end after a
+ * cancellation. Set it in the caller's options, or override {@link #defaults()}. Adding it in {@code acquire} or
+ * {@code acquireOrFail} is too late for methods such as {@code withLock}, which read the option before they acquire.
  *
  * <p><b>Keys.</b> A subclass that changes keys must do so in {@link #take}, {@link #release}, {@link #extend},
- * {@link #query}, {@link #inspect} and {@link #revoke} too. Its {@code release} must pass on the owner value as the
- * same {@code String} object, not a copy. The Spring Boot starter reports cache evictions with a special owner value,
- * which the delegate recognizes with {@code ==}.
+ * {@link #query}, {@link #inspect} and {@link #revoke} too.
  *
  * <p><b>Single flight.</b> By default, concurrent callers of {@code singleFlight} that find no value take the lock one
  * after another, and each repeats the lookup. To let them share one computation, override {@link #singleFlight(String,
@@ -60,6 +59,13 @@ public abstract class ForwardingLocks implements ReactiveRedisLocks {
         return delegate.take(key, value, expiry);
     }
 
+    /**
+     * {@inheritDoc}
+     *
+     * <p>An override must pass {@code value} on as the same {@code String} object, not a copy. When a cache entry is
+     * evicted, the Spring Boot starter calls this method to delete the lock under which the entry is being loaded. It
+     * passes a special {@code value} that means "any holder", and the delegate recognizes that value with {@code ==}.
+     */
     @Override
     public Mono<Boolean> release(String key, String value) {
         return delegate.release(key, value);

@@ -110,8 +110,9 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineHooks engine, Sh
                 error -> error instanceof LockUnavailableException && shutdown.mustRejectAcquisition(false), error -> {
                     Mono<RedisLock> rejection = shutdown.failAfterLeaderTerm(term, error);
                     if (multiKeyPart != null) {
-                        // The call acquires several keys. Release the others now, or the shutdown would wait for them
-                        // while the call's error is delayed.
+                        // Shutdown has rejected one key of a multi-key call, so release the call's other keys now. The
+                        // call itself fails only when the leadership ends. Keeping those keys until then would hold up
+                        // the shutdown.
                         multiKeyPart.releaseAllAndAbort(rejection);
                     }
                     return UsingWhenLockTracker.abortEnclosingAcquisitions(context, rejection);

@@ -21,8 +21,8 @@ public final class RedisLockBlockHoundIntegration implements BlockHoundIntegrati
         // exemption cannot hide a blocking call in a task.
         List.of("schedule", "cancel", "endIfIdle")
                 .forEach(method -> builder.allowBlockingCallsInside(OnDemandThreadScheduler.class.getName(), method));
-        // These methods of Lettuce and Netty can briefly wait for a lock while the library opens a connection, sends on
-        // it or closes it.
+        // Allow these Lettuce and Netty methods to block. They can wait briefly for an in-process Java lock while the
+        // library opens, uses or closes a connection.
         builder.allowBlockingCallsInside("io.lettuce.core.protocol.SharedLock", "incrementWriters")
                 .allowBlockingCallsInside("io.lettuce.core.protocol.SharedLock", "doExclusive")
                 .allowBlockingCallsInside("io.lettuce.core.internal.AbstractInvocationHandler$MethodTranslator", "of")

@@ -41,13 +41,14 @@ final class CompositeLock implements RedisLock, WorkContext {
     }
 
     /**
-     * Runs a command, such as a release, on all parts concurrently, and emits whether every command emitted true. The
-     * commands are started in reverse order, so the first key is released last. Another caller that is waiting for the
-     * first key then finds the other keys free already. Neither a cancellation nor an error skips a part: the first
-     * error is signalled when all commands have ended.
+     * Runs a command, such as a release, on each of the given locks, and emits whether every command emitted true.
+     * Every command runs to its end, even after a cancellation or an error. The first error is signalled once all
+     * commands have ended.
      */
     static Mono<Boolean> runOnAllParts(List<RedisLock> parts, Function<RedisLock, Mono<Boolean>> command) {
         List<Mono<Boolean>> commands = parts.stream().map(command).toList();
+        // Start the commands from the last lock to the first, without waiting for replies. A competing caller waits for
+        // the first key. When that key is released, the caller therefore finds the other keys already free.
         return Mono.defer(() -> Flux.range(1, commands.size())
                 .flatMap(fromEnd -> commands.get(commands.size() - fromEnd).materialize(), Integer.MAX_VALUE, 1)
                 .collectList()

@@ -81,11 +81,12 @@ public final class LeaderElection {
         return Flux.defer(() -> {
             ElectAndLeadCycle[] current = {firstCycle()};
             boolean resubscribedAfterClosing = endedByClosing.get();
-            // The default options turn finishOnCancel off. A leader's work never ends by itself, so with that option a
-            // cancelled leader would keep the lock forever. Keep retryWhen around both the acquisition and the work:
-            // around the acquisition alone, it could drop a lock during a cancellation, and nobody would release that
-            // lock.
+            // Pass the default options, so that a cancellation always stops the leader's work. The caller's options may
+            // include finishOnCancel, which lets cancelled work run to its end. A leader's work never ends by itself,
+            // so it would keep the lock forever.
             return GuardedWork.<T>many(Mono.defer(() -> current[0].acquireLeadership()), LockOptions.defaults(), work)
+                    // Keep retryWhen around both the acquisition and the work. Around the acquisition alone, retryWhen
+                    // could discard a lock that arrives during a cancellation. That lock would never be released.
                     .retryWhen(Retry.from(failures -> failures.map(Retry.RetrySignal::failure).concatMap(failure -> {
                         if (!current[0].isElectionOrLeaseLost(failure) || current[0].isEndedByClosing(failure)) {
                             // End the Flux with the failure instead of retrying. RetrySpec.filter is not used for this
@@ -181,11 +182,10 @@ public final class LeaderElection {
         /**
          * Returns whether the failure was caused by closing the {@code ReactiveRedisLocks}. If so, no further election
          * follows.
-         *
-         * <p>Closing can also cause Reactor's overflow error: it holds back new jobs under a lock, so a
-         * {@code Flux.interval} that starts such jobs runs out of demand.
          */
         public boolean isEndedByClosing(Throwable failure) {
+            // An overflow error can also result from closing. Suppose that the leader runs a withLock on each tick of a
+            // Flux.interval. During closing, new withLock calls stall, so the interval runs out of demand and fails.
             return isClosing() && (isElectionOrLeaseLost(failure) || Exceptions.isOverflow(failure));
         }
 

@@ -39,9 +39,9 @@ import reactor.util.context.ContextView;
  * <p>To prevent deadlocks, the keys are sorted in their natural order, and a call never waits for a key while it holds
  * a later one. Do not change this order: other processes and other versions of the library rely on it.
  *
- * <p>The first key is acquired alone, because calls for the same keys compete for it first. The other keys are then
- * requested in parallel. If one is reported busy (through the {@link CallContext}), the later keys are released until
- * the busy key is held. Here b is busy:
+ * <p>The call first acquires only the first key. Competing calls for the same keys therefore wait at that key, and
+ * leave the other keys free. The call then requests all other keys in parallel. If one of them is busy, the call
+ * releases the later keys, and requests them again once it holds the busy key. Here b is busy:
  *
  * <pre>
  *   a   requested -- held ------------------------------------------------------
@@ -49,15 +49,20 @@ import reactor.util.context.ContextView;
  *   c                requested -- held, released     requested -- held: all held
  * </pre>
  *
- * <p>The keys are requested one at a time instead in two cases:
+ * <p>The call requests the keys one at a time instead in two cases:
  * <ul>
- * <li>Little waiting time is left. With parallel requests, two calls can each get some of the keys, which takes a few
- *     round trips to resolve.
- * <li>The {@link EngineHooks} report high load: thousands of calls, or half of {@code maxPending}, are pending.
+ * <li>The call's time limit for waiting is nearly used up. With parallel requests, two calls can each get some of the
+ *     keys, which takes a few round trips to resolve.
+ * <li>The process is under high load: thousands of lock calls are unfinished, or half of the configured maximum
+ *     ({@code maxPending}).
  * </ul>
  *
- * <p>Results are evaluated in key order. If a key is lost before all are held, that key and the later ones are released
- * and acquired again. If a key is revoked (taken from its holder on purpose), the call fails.
+ * <p>Three things can go wrong before all keys are held:
+ * <ul>
+ * <li>The request for a key fails. The call fails with that error, but only once it holds all earlier keys.
+ * <li>A key is lost, for example by expiring. The call releases that key and the later ones, and acquires them again.
+ * <li>A key is revoked (taken from its holder on purpose). The call fails.
+ * </ul>
  *
  * <p>This object's monitor guards the list of parts. No application code runs under it.
  */
@@ -81,10 +86,6 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
     private volatile Context context = Context.empty();
     /**
      * Supplies how many keys may be requested in parallel under the current load. Zero means one key at a time.
-     *
-     * <p>The value stays zero unless the requests reach the library's own {@code ReactiveRedisLocks}, as opposed to a
-     * mock, for example. Only that implementation tells this call when a key is busy. Parallel requests need that: to
-     * avoid a deadlock, the call must release the keys that sort after a busy key.
      */
     private volatile LongSupplier spareCallCapacity = () -> 0;
     private boolean settled;
@@ -261,8 +262,9 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
                 Mono.defer(() -> locks.acquireOrFail(keys.get(index), budget.optionsWithRemainingWait()))
                         .subscribe(this);
                 if (!servedByEngine) {
-                    // An application's decorator is delaying acquireOrFail, perhaps to wait for another caller. Holding
-                    // the later keys meanwhile could deadlock, so release them as if this key were busy.
+                    // An application's decorator is delaying the request for this key, perhaps to wait for another
+                    // caller. Keys are requested in parallel, so keys that sort after this one may already be held.
+                    // Release them, because holding them during the delay could deadlock.
                     onWaitStarted();
                 }
             }
@@ -272,18 +274,21 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         public void attachEngine(EngineHooks engine) {
             servedByEngine = true;
             budget.startClock(engine.time());
+            // Allow parallel requests only now that a request has reached the library's real implementation. Unlike a
+            // mock, that implementation reports busy keys. Without those reports, this call could hold one key while it
+            // waits for an earlier key in the sort order, and deadlock.
             spareCallCapacity = engine.spareCallCapacity();
         }
 
         /**
          * Called when this key is busy. Releases the keys that sort after it, because holding them while waiting could
-         * deadlock with another caller. Acquiring this key triggers a new request for them.
-         *
-         * <p>If another thread has already acquired this key, that trigger has passed, so the keys are kept.
+         * deadlock with another caller. They are requested again when this key has been acquired.
          */
         @Override
         public void onWaitStarted() {
             updateIfStillCurrent(steps -> {
+                // The report that this key is busy can arrive after this call has already obtained the key. Keep the
+                // other keys in that case: if they were released now, nothing would request them again.
                 if (lock == null) {
                     releasePartsFrom(index + 1, steps);
                 }

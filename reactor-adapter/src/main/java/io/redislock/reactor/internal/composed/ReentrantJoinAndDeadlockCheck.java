@@ -99,13 +99,13 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
     }
 
     /**
-     * Logs a warning if this non-reentrant call would wait for a lock that its own enclosing work holds, and throws if
-     * it would upgrade a read lock. Leases of another locks instance are ignored, because that instance may use another
-     * Redis.
+     * Logs a warning if this non-reentrant call would wait for a lock that an outer call, such as a surrounding
+     * {@code withLock}, holds. Throws if the outer call holds a read lock and this call wants the write lock.
      */
     private void checkForSelfDeadlock(List<UndecoratedGrantedLock> grants) {
         for (UndecoratedGrantedLock grant : grants) {
             SharingMode heldSharing = SharingMode.of(grant.options());
+            // Ignore a lock that is held through a different ReactiveRedisLocks, which may use a different Redis.
             if (grant.issuer() != issuer || !grant.isAcquired() || !heldSharing.isAllowedOnSameKeyAs(key.sharing())) {
                 continue;
             }

@@ -74,8 +74,9 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenHeldLocksGuard> {
         @Override
         public void onNext(RedisLock emitted) {
             if (!tryClaimOutcome()) {
-                // The usingWhen call has already ended, for example by a cancellation, so release the lock here. The
-                // call's own cleanup misses a lock that the application has wrapped, or had acquired before the call.
+                // This lock has arrived after usingWhen ended, for example by a cancellation, so release it here. On
+                // ending, usingWhen releases only the library's own lock objects that were acquired for it. The
+                // application may instead have emitted a wrapper, or an older lock for usingWhen to take over.
                 Mono.defer(emitted::release).subscribe(null, null, null, actual.currentContext());
                 return;
             }
@@ -84,8 +85,8 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenHeldLocksGuard> {
             try {
                 guard.requireHeld();
             } catch (Throwable unusable) {
-                // Either the lock is not held, or an application's decorator of RedisLock has thrown. A decorator can
-                // throw anything, so Throwable is caught.
+                // requireHeld() throws if a lock was lost or released before the work could start. It also calls the
+                // application's decorators of RedisLock, which can throw anything, so catch Throwable.
                 releaseAllThenSignal(emitted, Mono.error(unusable));
                 return;
             }

@@ -23,9 +23,11 @@ final class UsingWhenHeldLocksGuard implements WorkGuard {
     private final UsingWhenLockTracker locksToRelease;
 
     /**
-     * @param emittedLock the lock that the first argument of {@code usingWhen} has emitted
-     * @param otherLocks the other locks that the {@code usingWhen} call holds. If the application has emitted a wrapper
-     *     around a lock, the wrapped lock is one of them.
+     * Creates the guard for the locks of one {@code RedisLock.usingWhen}. The {@code Mono} passed to {@code usingWhen}
+     * may acquire several locks, although it emits only one.
+     *
+     * @param emittedLock the lock that the {@code Mono} has emitted, which may be the application's own wrapper object
+     * @param otherLocks all other locks that the {@code Mono} has acquired, including any lock inside such a wrapper
      */
     UsingWhenHeldLocksGuard(RedisLock emittedLock, List<RedisLock> otherLocks, boolean finishOnCancel,
             UsingWhenLockTracker locksToRelease) {

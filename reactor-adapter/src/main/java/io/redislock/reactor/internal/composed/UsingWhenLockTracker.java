@@ -21,25 +21,33 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * The locks that one subscription to {@link RedisLock#usingWhen} must release.
+ * Records the locks that one subscription to {@link RedisLock#usingWhen} must release.
  *
- * <p>The user's Reactor operators may drop an acquired lock before it reaches {@code usingWhen}. For example,
- * {@code then} does so by design, and {@code timeout} does so in a race. So {@code usingWhen} puts this tracker into
- * the Reactor context, and the library adds each lock to it before emitting the lock. Dropped locks are thus released
- * too.
+ * <p>The application passes {@code usingWhen} a {@code Mono} that acquires locks, and the work to run under them.
+ * Operators in that {@code Mono} may discard an acquired lock, so that {@code usingWhen} never receives it. For
+ * example, {@code then} does so by design, and {@code timeout} does so in a race. So {@code usingWhen} puts this
+ * tracker into the Reactor context, and the library adds each lock to the tracker before emitting the lock. Discarded
+ * locks are thus released too.
  *
- * <p>With parallel acquisitions, a lock can arrive late. If the work has begun, the lock does not protect the work, and
- * is released with the others. If {@code usingWhen} has ended, the lock is released at once. This object's monitor
- * decides these races, and no user code runs under it.
+ * <p><b>Late locks.</b> A {@code Mono} with parallel branches can acquire another lock after it has emitted its result.
+ * <ul>
+ * <li>If the work is already running, the late lock is released together with the other locks. Losing the late lock
+ *     does not cancel the work.
+ * <li>If {@code usingWhen} has already ended, the late lock is released at once.
+ * </ul>
  *
- * <p><b>Self-deadlock.</b> If the user's operators acquire a lock, fail and retry, the retry waits for the first lock,
- * which is still being renewed. Endless retries would keep every process from getting the key. This class cannot just
- * release the first lock, because a parallel branch may still need it. Instead:
+ * <p><b>Self-deadlock.</b> The {@code Mono} may acquire a lock, fail in a later step, and retry. The retry then waits
+ * for the lock from the first try, which is still being renewed. Endless retries would keep every process from getting
+ * the key. The tracker cannot just release that lock, because a parallel branch may still need it. Instead:
  * <ol>
- * <li>When the lock first blocks an acquisition, this class logs a warning.
- * <li>If the lock blocks a new acquisition a whole {@code expiry} period later, {@code usingWhen} releases its locks
- *     and fails. A single long wait never causes this failure, because it may be intentional.
+ * <li>When the lock first blocks an acquisition, the tracker logs a warning and notes the time.
+ * <li>From that time, the tracker tolerates retries for as long as the lock's {@code expiry} option.
+ * <li>If yet another acquisition then starts and is blocked by the lock, {@code usingWhen} releases its locks and
+ *     fails. An acquisition that merely keeps waiting does not cause this failure, because a long wait may be
+ *     intentional.
  * </ol>
+ *
+ * <p>This object's monitor guards the recorded locks. No application code runs under it.
  */
 public final class UsingWhenLockTracker {
 
@@ -97,15 +105,14 @@ public final class UsingWhenLockTracker {
      */
     public static @Nullable UsingWhenLockTracker findResponsibleForRelease(ContextView context) {
         UsingWhenLockTracker enclosing = findEnclosing(context);
+        // Calls such as withLock and singleFlight release their own locks, even when they run inside a usingWhen.
         return enclosing != null && CallContext.of(context).ownedByUsingWhen() ? enclosing : null;
     }
 
     /**
-     * Returns the tracker of the innermost {@code usingWhen} whose first argument (the publisher that acquires locks)
-     * is running with this context, or {@code null} if there is none.
-     *
-     * <p>Unlike {@link #findResponsibleForRelease}, this also returns the tracker for calls that release their own
-     * lock, such as {@code withLock} and {@code singleFlight}.
+     * Returns the tracker (the record of acquired locks) of the nearest surrounding {@code RedisLock.usingWhen}, or
+     * {@code null} if there is none. Only the {@code Mono} that acquires the locks for a {@code usingWhen} has that
+     * tracker in its context.
      */
     public static @Nullable UsingWhenLockTracker findEnclosing(ContextView context) {
         return context.getOrDefault(UsingWhenLockTracker.class, null);
@@ -131,8 +138,9 @@ public final class UsingWhenLockTracker {
     /**
      * Disposes of a resource after this {@code usingWhen} has released its locks, or at once if it has already ended.
      *
-     * <p>A decorator of {@code RedisLock} uses this to clean up. It cannot rely on its own {@code release} method,
-     * which is never called if an operator such as {@code timeout} drops the decorator.
+     * <p>A wrapper around a {@code RedisLock} registers its cleanup here. An operator such as {@code timeout} may
+     * discard the wrapper. {@code usingWhen} then releases the underlying lock directly, so the wrapper's
+     * {@code release} method never runs.
      */
     public void disposeAfterRelease(Disposable disposable) {
         synchronized (this) {
@@ -146,12 +154,13 @@ public final class UsingWhenLockTracker {
     }
 
     /**
-     * Makes every enclosing {@code usingWhen} stop acquiring, release its locks now, and then fail with the error of
-     * {@code rejection}.
+     * Cancels the acquisition of every surrounding {@code RedisLock.usingWhen}, and releases its locks now.
      *
-     * <p>During shutdown, a lock call inside {@code whileLeader} is rejected, but its error is delayed until the
-     * leadership ends. If a {@code usingWhen} kept its locks until then, it would hold up the shutdown.
+     * <p>This method is called when shutdown rejects a lock call inside {@code whileLeader}. That call's error is held
+     * back until the leadership ends, because an immediate error would cancel the leader's other jobs. Keeping the
+     * locks for that long would hold up the shutdown.
      *
+     * @param rejection signals the held-back error, with which each {@code usingWhen} then fails
      * @return {@code rejection}, unchanged
      */
     public static <T> Mono<T> abortEnclosingAcquisitions(ContextView jobContext, Mono<T> rejection) {
@@ -163,10 +172,9 @@ public final class UsingWhenLockTracker {
     }
 
     /**
-     * Detects a call that waits for a lock held by this {@code usingWhen} or an enclosing one, and logs a warning once.
-     *
-     * <p>Retries could keep such a deadlock going forever. So once the lock has blocked calls for as long as its
-     * {@code expiry} option, the next new acquisition that it blocks aborts the {@code usingWhen} that holds it.
+     * Checks whether an acquisition inside {@code RedisLock.usingWhen} waits for a lock that the same or an outer
+     * {@code usingWhen} already holds. If so, logs a warning once. If retries keep running into that lock for too long,
+     * the {@code usingWhen} releases its locks and fails.
      *
      * @param isFirstBusy true if this acquisition has not found the lock busy before
      */
@@ -180,19 +188,18 @@ public final class UsingWhenLockTracker {
     }
 
     /**
-     * Detects a self-deadlock: returns a lock of this {@code usingWhen} that blocks its own request for {@code wanted},
-     * or null if there is none. Called after the request has found the key busy.
-     *
-     * <p>Even a read lock can block a request for another read lock: the request waits for a writer, and the writer
-     * waits for the first read lock.
-     *
-     * <p>A semaphore permit blocks the request only if this {@code usingWhen} holds all the permits. Otherwise, another
-     * caller can still release one.
+     * Looks for a self-deadlock after one {@code RedisLock.usingWhen} has requested the key {@code wanted} and found it
+     * busy. Returns a lock that the same {@code usingWhen} already holds on that key and that blocks the request, or
+     * null if there is none.
      */
     private @Nullable TrackedLock findBlockingLock(Object issuer, LockKey wanted) {
+        // Include read locks, because a held read lock can block a request for a second one. The request waits for a
+        // writer, and that writer waits for the held read lock.
         List<TrackedLock> locksOnKey = copyTrackedLocks().stream().filter(each -> each.grant.issuer() == issuer
                 && each.grant.lockKey().equals(wanted) && each.grant.isAcquired()).toList();
         SharingMode sharing = wanted.sharing();
+        // A semaphore causes a self-deadlock only if this usingWhen holds all its permits. Otherwise another caller can
+        // still release a permit.
         boolean othersHavePermits = sharing.kind() == SharingMode.Kind.PERMITS
                 && locksOnKey.size() != sharing.maxHolders()
                 && locksOnKey.stream()
@@ -202,6 +209,9 @@ public final class UsingWhenLockTracker {
 
     private void warnOrAbortOnSelfDeadlock(TrackedLock blocking, String key, boolean isFirstBusy, long nowNanos) {
         Duration blockingTime = measureSelfDeadlockDuration(blocking, nowNanos);
+        // Give up once the self-deadlock has lasted as long as the held lock's expiry option, or retries could keep it
+        // going forever. Give up only when a new acquisition starts to wait, because a single long wait may be
+        // intentional.
         if (isFirstBusy && blockingTime.compareTo(blocking.grant.options().expiry()) >= 0) {
             abortAcquisition.accept(Mono.error(() ->
                     new IllegalStateException("RedisLock.usingWhen has given up and released "
@@ -264,14 +274,10 @@ public final class UsingWhenLockTracker {
     }
 
     /**
-     * Stops accepting locks, and returns a {@code Mono} that releases all tracked locks. The caller must subscribe to
-     * it and must not cancel it.
+     * Stops recording locks for this {@code usingWhen}, and returns a {@code Mono} that releases all recorded locks.
+     * The caller must subscribe to the {@code Mono} and must not cancel it.
      *
-     * <p>{@code emitted} is released first, because it may be a decorator that has something to do while the lock
-     * inside it is still held. The other locks wait for that release only if the decorator delays it. Needless waiting
-     * could let them expire and be reported as lost.
-     *
-     * @param emitted the lock that the first argument of {@code usingWhen} emitted, if any
+     * @param emitted the lock that the first argument of {@code usingWhen} emitted, if any. Its release starts first.
      */
     Mono<Boolean> endAndReleaseAll(@Nullable RedisLock emitted) {
         List<RedisLock> others = new ArrayList<>();
@@ -295,11 +301,15 @@ public final class UsingWhenLockTracker {
         if (others.isEmpty() && toDispose.isEmpty()) {
             return firstRelease;
         }
-        // Remove WorkEnd, because these releases may run later on another thread. WorkEnd tells a release that the work
-        // has just ended on the current thread, which lets it pass the lease directly to a local waiter.
+        // Remove the WorkEnd entry from the Reactor context. That entry tells a release that the work has just ended on
+        // the current thread, so the lock may go straight to a waiting local call. These releases, however, may run
+        // later on another thread.
         Mono<Boolean> otherReleases = CompositeLock.runOnAllParts(others, RedisLock::release)
                 .contextWrite(context -> context.delete(WorkEnd.class));
         Mono<Signal<Boolean>> outcome = firstRelease.materialize().cache();
+        // The emitted lock may be a wrapper whose release() first does something that needs the locks to be held. So if
+        // no underlying lock has been released yet, wait for the wrapper's release() to end. Otherwise release the
+        // remaining locks at once, because they could expire during a needless wait and be reported as lost.
         Mono<Boolean> orderedOtherReleases =
                 Mono.defer(() -> held.stream().anyMatch(UndecoratedGrantedLock::isReleasedByHolder) ? otherReleases
                         : outcome.then(otherReleases));

@@ -9,10 +9,11 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * One limit on waiting, shared by a series of acquisitions. Each acquisition may wait only for the time that is left.
+ * One limit on waiting, shared by a series of lock acquisitions. Each acquisition may wait only for the time that is
+ * left.
  *
- * <p>The time starts when the first acquisition has passed through any decorators of the locks. Only then does the
- * library supply a clock, by calling {@link #startClock}.
+ * <p>The time starts to count when the first acquisition reaches the library's lock implementation, which owns the
+ * clock and passes it to {@link #startClock}.
  */
 public final class WaitBudget {
 
@@ -58,14 +59,16 @@ public final class WaitBudget {
     }
 
     /**
-     * Starts timing the next request, and returns whether enough waiting time is left to request several keys at once.
+     * Starts timing the next request, and returns whether the caller has enough time left to request several keys in
+     * parallel.
      *
-     * <p>Requesting several keys is risky, because two competing calls may each get some of them. Resolving that takes
-     * a few round trips, each assumed to last as long as the previous request.
+     * <p>With parallel requests, two competing calls may each get some of the keys, which takes a few round trips to
+     * resolve. The result is true only if those round trips fit into the caller's remaining time for waiting.
      */
     boolean beginStepAndCheckTimeForParallel() {
         LongSupplier elapsed = elapsedNanos;
         long now = elapsed == null ? 0 : elapsed.getAsLong();
+        // Use the duration of the previous request as the estimate for one round trip.
         Duration lastStep = Duration.ofNanos(Math.max(MIN_STEP_NANOS, now - stepStartNanos));
         stepStartNanos = now;
         return remainingWait().compareTo(lastStep.multipliedBy(ROUND_TRIPS_PER_CONFLICT)) > 0;

@@ -87,7 +87,8 @@ final class FlightCaller<T> {
      */
     void startWaitTimer(Disposable admissionSlot, Consumer<Duration> onTimeout) {
         Duration wait = WaitBudget.totalWait(loader.options());
-        // If the wait has already ended, add() disposes of admissionSlot at once, so it does not leak.
+        // Disposing of admissionSlot stops this caller from counting toward the limit on unfinished calls. If the wait
+        // has already ended, the composite waitResources is disposed, so add() disposes of the slot at once.
         waitResources.add(admissionSlot);
         waitResources.add(flightRegistry.time.schedule(() -> onTimeout.accept(wait), wait));
     }
@@ -99,12 +100,13 @@ final class FlightCaller<T> {
     /**
      * Ends this caller's wait, and delivers the outcome on another thread.
      *
-     * <p>Each caller of {@code singleFlight} gets its own task, so that one slow subscriber does not hold up the
-     * others. The library's usual time limit for subscribers on an event loop would not help: it is not checked between
-     * callers that share one result.
+     * <p>Many callers of {@code singleFlight} can receive the same result. Each delivery is always a separate task,
+     * because otherwise one slow subscriber would hold up all the callers after it.
      */
     void finishWith(Mono<T> outcome) {
         waitResources.dispose();
+        // Do not rely on the library moving deliveries to another thread once an event loop has spent too long in
+        // application code. The library does not check that time between callers that share one result.
         flightRegistry.signals.deliverOnOtherThread(() -> sink.success(outcome));
     }
 }

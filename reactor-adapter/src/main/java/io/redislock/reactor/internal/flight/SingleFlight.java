@@ -15,14 +15,12 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * Creates the {@code Mono} of a {@link ReactiveRedisLocks#singleFlight} call. In the library's own implementation, all
- * callers of a key share one computation, called a flight. In the interface's default method, each caller takes the
- * lock separately.
- *
- * <p>A decorator of {@code ReactiveRedisLocks} forwards {@code singleFlight} to its delegate, so that its callers share
- * flights too. To see the lock's acquisition and to clean the flight's Reactor context, the decorator
- * {@link #putDecoratorHooksInContext supplies two callbacks}. They travel in the Reactor context, so they reach the
- * delegate even if other code has wrapped the {@code Mono}.
+ * Creates the {@code Mono} of a {@link ReactiveRedisLocks#singleFlight} call, which looks a value up and computes a
+ * missing value under a lock. There are two variants:
+ * <ul>
+ * <li>In the library's own implementation, concurrent callers for a key share one computation.
+ * <li>In the interface's default method, each caller takes the lock separately.
+ * </ul>
  */
 public final class SingleFlight {
 
@@ -95,7 +93,8 @@ public final class SingleFlight {
 
     /**
      * Lets a decorator of {@code ReactiveRedisLocks} customize a {@code singleFlight} call that it passes on to its
-     * delegate. The two callbacks reach the delegate through the call's Reactor context.
+     * delegate. The two callbacks travel in the call's Reactor context, so they reach the delegate even if other code
+     * has wrapped the {@code Mono}.
      *
      * @param decorateAcquisition wraps each {@code Mono} with which the call acquires the lock
      * @param detachContext cleans the Reactor context that the shared computation inherits from the caller that starts
@@ -113,9 +112,9 @@ public final class SingleFlight {
     }
 
     /**
-     * Reads the callbacks that wrappers of the locks have put into the subscriber's context, and passes them to
-     * {@code call}. The callbacks are meant for this call only, so they are removed from the context. Otherwise a
-     * nested {@code singleFlight} in the lookup or the computation would apply them too.
+     * Passes {@code call} the callbacks with which decorators of {@code ReactiveRedisLocks} customize one
+     * {@code singleFlight} call, for example to observe its lock acquisition. This method reads the callbacks from the
+     * Reactor context and removes them there. Otherwise a nested {@code singleFlight} would apply them too.
      */
     private static <T> Mono<T> callWithDecoratorHooksFromContext(Function<LocksDecoratorHooks, Mono<T>> call) {
         return Mono.deferContextual(context -> call.apply(LocksDecoratorHooks.of(context))

@@ -100,12 +100,15 @@ final class SingleFlightExecution<T> {
     }
 
     private void acquireAndLoad(LockOptions options, Context context, Consumer<Throwable> onError) {
-        // All callers share the computation, so it must not count as nested in one caller's work. Hence clear the
-        // thread-local that says which blocking function this thread is running under a lock. Leave the same marker in
-        // the Reactor context: there it only keeps the computation's tasks from being queued on the blocked thread.
+        // The current thread may be running one caller's blocking function under another lock, which a thread-local
+        // records. Clear that thread-local while subscribing. Otherwise the computation, which all callers share, would
+        // count as part of that one function.
         BlockingWorkThreadMarker blockedThread = BlockingWorkThreadMarker.swapCurrent(null);
         try {
             if (!isClosedToNewCallers()) {
+                // If the first caller is a blocking function, its thread is blocked until the result arrives. The
+                // Reactor context deliberately still names that thread, so that the computation's tasks are not queued
+                // on it.
                 subscriptions.add(lockRunner.withLock(options, this::loadUnderLock).singleOptional()
                         .subscribe(value -> finishAllCallers(caller -> Mono.justOrEmpty(value)), onError, null,
                                 context));
@@ -132,15 +135,17 @@ final class SingleFlightExecution<T> {
     }
 
     /**
-     * Handles a failure of the {@code withLock} that the callers of {@code singleFlight} share. Normally, all callers
-     * fail.
+     * Handles a failure of the one {@code withLock} that runs on behalf of all callers of a {@code singleFlight}.
+     * Normally, all callers fail. If the lock was merely unavailable, callers that already hold another lock may get a
+     * second try.
      *
-     * <p>While the library is closing or overloaded, it may still accept nested calls (calls from work that already
-     * holds a lock). So if a non-nested acquisition fails with {@code LockUnavailableException}, the nested callers do
-     * not fail. This method requests the lock again for them.
+     * @param nested whether the failed request was made for a caller that already holds another lock
      */
     private void failCallersOrRetryForNested(Throwable failure, boolean nested) {
         if (failure instanceof LockUnavailableException && lock == null && !nested) {
+            // The library may have rejected the request because it is closing or overloaded. In both states, it may
+            // still accept requests from code that already holds a lock. So request the lock again for such callers,
+            // and fail only the others.
             dismissCallersAndReacquireForRest(caller -> !caller.isCalledFromLockedWork(), errorPerCaller(failure));
         } else {
             failAllCallers(failure);
@@ -157,8 +162,9 @@ final class SingleFlightExecution<T> {
             Function<FlightCaller<T>, Mono<T>> outcome) {
         copyCallers().stream().filter(affected).forEach(caller -> removeAndFinishCaller(caller, outcome.apply(caller)));
         boolean nested = copyCallers().stream().anyMatch(FlightCaller::isCalledFromLockedWork);
-        // Request the lock again, with priority. The callers that still wait count toward the limit on unfinished
-        // calls, so the library could refuse an ordinary request because of them.
+        // Request the lock again for the remaining callers, and mark the request so that load shedding favors it. Those
+        // callers already count toward the limit on unfinished calls. Without the mark, they could fill that limit and
+        // cause their own request to be refused.
         acquireAndLoad(WaitBudget.withEndlessWait(loader.options()),
                 CallContext.withAdmissionPriority(CallContext.withoutEnclosingWork(firstCaller.context(), nested)),
                 failure -> failCallersOrRetryForNested(failure, nested));
@@ -193,17 +199,18 @@ final class SingleFlightExecution<T> {
             }
             closeToNewCallers();
         }
-        // The last caller has left before the computation began, so cancel the acquisition or lookup that is under way.
-        // That runs application code: the cancel handlers of the lookup Mono and of any lock decorators. Application
-        // code must not run on the library's timer thread.
+        // The last caller has left before the computation began, so cancel the acquisition or lookup. Cancelling runs
+        // the application's cancel handlers, which must stay off the library's timer thread. After a caller's timeout,
+        // this method runs on that thread, so the cancellation then moves to another thread.
         flightRegistry.signals.runOffTimerThread(subscriptions::dispose);
         return true;
     }
 
     private void failAllCallers(Throwable failure) {
         RedisLock held = lock;
-        // Log an error that occurred under the lock if no caller is left to receive it. Skip this for Spring cache
-        // loads: they continue after losing the lock, so for them a lost lock is not a failure.
+        // If the lock had been acquired but all callers have left, log the error so that it is not missed. Spring cache
+        // loads log no error here at all. Their error may only mean that the lock was lost, and such a load simply
+        // continues without the lock.
         if (!finishAllCallers(errorPerCaller(failure)) && held != null
                 && !ExpectedLockDeletionMarker.isMarked(firstCaller.context())) {
             GuardedWork.logUnawaited(held, failure);
@@ -219,9 +226,9 @@ final class SingleFlightExecution<T> {
      * passing it to {@code onError}.
      */
     private Function<FlightCaller<T>, Mono<T>> errorPerCaller(Throwable failure) {
-        // Copy the error before the first caller gets the original. If that caller runs under an outer lock,
-        // WorkErrorMarker may mark the original as thrown under that lock. The other callers' copies must not inherit
-        // the mark.
+        // Copy the error before the first caller gets the original. If that caller runs inside an outer withLock, the
+        // original may get marked as a failure of the outer work. The other callers must not inherit that mark, because
+        // it would disable their fallbacks for an unavailable lock.
         Throwable template = FlightErrorCopier.copyForOtherCaller(failure);
         return caller -> Mono.<T>error(() -> caller == firstCaller ? failure
                 : FlightErrorCopier.copyForOtherCaller(template)).hide();

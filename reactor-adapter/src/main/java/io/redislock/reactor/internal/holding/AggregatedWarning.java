@@ -63,12 +63,14 @@ final class AggregatedWarning {
     }
 
     /**
-     * Logs a summary of any warnings that were held back, and stops the timer for good. The timer must not outlive the
-     * {@code ReactiveRedisLocks}. Of any later warnings, only the first is logged above debug level.
+     * Logs a final summary of the suppressed warnings, and permanently stops the timer that logs the periodic
+     * summaries. Called when the {@code ReactiveRedisLocks} closes, so that the timer does not outlive it.
      */
     synchronized void logSummaryAndStopTimer() {
         timer.dispose();
         logSummary();
+        // The next warning is still logged normally. All warnings after that are logged only at debug level, because
+        // the stopped timer never ends their suppression.
         aggregating = false;
     }
 }

@@ -21,21 +21,21 @@ import reactor.core.publisher.Mono;
  * Deletes the locks of evicted cache entries in the background, whichever process holds them. A cache value is computed
  * under a lock. Deleting that lock tells the computation that its value is stale.
  *
- * <p><b>Requesting a deletion.</b> The starter's {@code CacheLoadCoordinator} calls {@code release} with the special
- * owner value {@code ExpectedLockDeletionMarker.ANY_OWNER}, which is recognized by {@code ==}. An ordinary
- * {@code release} is used so that the request passes through any decorators of {@code ReactiveRedisLocks}.
+ * <p><b>Requesting a deletion.</b> The Spring Boot starter calls {@code release(key, value)} with a special value that
+ * means "any holder": {@code ExpectedLockDeletionMarker.ANY_OWNER}, recognized by {@code ==}. The starter uses an
+ * ordinary {@code release} so that the request passes through any decorators of {@code ReactiveRedisLocks}.
  *
  * <p><b>Throttling.</b> The application can evict faster than Redis replies, and a flood of deletions would delay the
- * renewals of other locks. So only a few deletions are in flight to each server. The rest wait in that server's
- * <i>backlog</i>, where they cannot hold up other servers. Deletions do not count against {@code maxPending}. Closing
- * waits for them.
+ * renewals of other locks. So only a few deletions are in flight to each server. The rest wait in a separate
+ * <i>backlog</i> for each server, so a slow server does not hold up the others. Deletions do not count toward the
+ * library's limit on unfinished calls. Closing the library waits for the deletions.
  *
- * <p><b>Order.</b> An acquisition first sends any deletion that is waiting for its key. Otherwise that deletion would
- * remove the new lock. This may exceed the limit on deletions in flight, which is safe because acquisitions have their
- * own limit.
+ * <p><b>Order.</b> A deletion that waits in a backlog could later remove a newly acquired lock on the same key. So an
+ * acquisition first sends any deletion that waits for its key, even if the maximum number of deletions is already in
+ * flight. These extra deletions cannot flood Redis, because the number of acquisitions is limited too.
  *
- * <p><b>No retries.</b> Unlike the releases of {@link ReleaseSender}, a deletion is never repeated, even after a
- * failure or a failover. A repeat could delete the next holder's lock.
+ * <p><b>No retries.</b> Unlike an ordinary release, a deletion is never repeated, even after a failure or a failover. A
+ * repeat could delete the next holder's lock.
  */
 final class CacheEvictionLoadLockDeleter {
 
@@ -46,9 +46,9 @@ final class CacheEvictionLoadLockDeleter {
      */
     private static final int MAX_WAITING_PER_SERVER = 50_000;
     /**
-     * The timeout for deleting the lock of an evicted cache entry. It is long because even a late deletion keeps a
-     * running load from caching a stale value. A longer one would not help: by default, a load loses its lock after one
-     * minute.
+     * The timeout for deleting the lock under which an evicted cache entry is being loaded. Losing the lock keeps the
+     * load from caching its stale value, so even a late deletion is useful. After one minute, a load with default
+     * settings has lost its lock anyway.
      */
     private static final Duration DELETION_TIMEOUT = Duration.ofMinutes(1);
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
