@@ -154,9 +154,10 @@ public class InMemoryRedisSession {
     }
 
     /**
-     * Returns the leases of the current holders of a read lock or semaphore. If nobody holds the key, returns a new,
-     * empty set of leases. Returns {@code null} if {@code key} asks for an exclusive lock, or if the key is held as a
-     * different kind of lock than {@code key} asks for.
+     * Returns the leases that readers or semaphore permits hold on a Redis key, or a new, empty set if the key is free.
+     *
+     * @param key the Redis key's name, together with the kind of lock that is requested
+     * @return {@code null} if the request is for an exclusive lock, or if a different kind of lock is held
      */
     @Nullable InMemorySharedKey findOrCreateSharedKey(LockKey key, @Nullable Entry held) {
         if (!key.sharing().isShared()) {

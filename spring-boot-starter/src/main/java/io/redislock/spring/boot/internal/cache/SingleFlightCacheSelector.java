@@ -10,11 +10,8 @@ import org.springframework.cache.transaction.TransactionAwareCacheDecorator;
 import org.springframework.data.redis.cache.RedisCache;
 
 /**
- * Decides which caches load through {@link CacheLoadCoordinator}, and wraps them. The wrappers are not proxies, because
- * caches have final methods, and Actuator chooses a cache's meters by its class.
- *
- * <p>A cache is never wrapped twice, even if two cache managers return it. The inner wrapper would run outside the
- * caller's thread, and so get the wrong key if the key depends on a thread-local.
+ * Wraps the caches that {@code redislock.single-flight-caches} selects, so that only one caller at a time loads a
+ * missing entry.
  */
 final class SingleFlightCacheSelector {
 
@@ -54,6 +51,8 @@ final class SingleFlightCacheSelector {
         Cache target = cache.getClass() == TransactionAwareCacheDecorator.class
                 ? ((TransactionAwareCacheDecorator) cache).getTargetCache() : cache;
         Runnable onUnfixedKey = named ? () -> { } : () -> warnOfThreadLocalKeys(name, target);
+        // Both wrappers are ordinary classes, because a proxy cannot intercept a cache's final methods. The wrapper of
+        // a plain RedisCache extends RedisCache, because Actuator chooses a cache's meters by its class.
         if (target.getClass() != RedisCache.class) {
             return new SingleFlightCacheDecorator(cache, loads, onUnfixedKey);
         }
@@ -66,6 +65,11 @@ final class SingleFlightCacheSelector {
         return target == cache ? wrapper : new TransactionAwareCacheDecorator(wrapper);
     }
 
+    /**
+     * Returns whether the cache already has a single-flight wrapper, as can happen when two cache managers return the
+     * same cache. A second wrapper would call the first from another thread. A cache key that depends on a thread-local
+     * would then be wrong.
+     */
     private boolean isAlreadyWrapped(Cache cache) {
         if (cache instanceof SingleFlightRedisCache || cache instanceof SingleFlightCacheDecorator) {
             return true;

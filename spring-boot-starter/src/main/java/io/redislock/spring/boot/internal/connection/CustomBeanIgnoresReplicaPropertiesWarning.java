@@ -9,11 +9,11 @@ import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 
 /**
- * A startup check for applications that define their own {@code ReactiveRedisLocks} bean. The starter does not apply
- * its properties to such a bean. The check warns if {@code redislock.replicas} or {@code redislock.connected-replicas}
- * is set, and the bean's default options lack the matching option. These two properties are checked because nobody
- * would notice that they are ignored until a failover loses a lock. If the bean does not support the option at all,
- * startup fails instead.
+ * Warns at startup if an application's own {@code ReactiveRedisLocks} bean ignores {@code redislock.replicas} or
+ * {@code redislock.connected-replicas}. The starter does not apply its properties to such a bean. Without the warning,
+ * the mistake would show only when a failover loses a lock.
+ *
+ * <p>If the bean cannot support the property at all, startup fails instead.
  */
 public record CustomBeanIgnoresReplicaPropertiesWarning(int replicas, boolean connectedReplicas,
         ObjectProvider<ReactiveRedisLocks> locks)

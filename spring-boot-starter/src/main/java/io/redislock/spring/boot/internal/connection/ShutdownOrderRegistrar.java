@@ -13,29 +13,22 @@ import org.springframework.context.SmartLifecycle;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
 
 /**
- * Makes Spring stop beans in this order: the beans that use the locks, the locks (the {@code ReactiveRedisLocks} bean),
- * and the connection factories. The factories come last because the locks wait for running work, which may still need
- * connections. They are all Redis connection factories, and any {@code ReactorResourceFactory} ({@code WebClient}'s
- * connections) in the locks' lifecycle phase.
+ * Makes Spring stop beans in this order at shutdown:
+ * <ol>
+ * <li>The beans that may take a lock while they stop.
+ * <li>The locks, that is, the {@code ReactiveRedisLocks} bean. Stopping that bean waits for the application code that
+ *     is still running under a lock.
+ * <li>The factories whose connections that code may still need. These are all Redis connection factories, and each
+ *     {@code ReactorResourceFactory} (used by {@code WebClient}) in the same lifecycle phase as the locks.
+ * </ol>
  *
- * <p>There is no free lifecycle phase between the factories and the application's beans. So this class uses
- * dependencies, which take precedence over phases. An arrow means "depends on, and so stops before":
+ * <p>Lifecycle phases cannot express this order, because no phase is free between the factories and the application's
+ * beans. So this class adds bean dependencies. Before Spring stops a bean, it stops all beans that depend on that bean,
+ * whatever their phase.
  *
- * <pre>
- *   the beans that may lock as they stop ---> {@link LocksLifecycle} ---> every factory
- * </pre>
- *
- * <p>Only the following beans are made to stop before the locks, because running work may still need the others:
- * <ul>
- * <li>Beans that inject the locks.
- * <li>Beans that use the locks indirectly and share their phase, if {@link #canSafelyStopBeforeLocks} allows it.
- * <li>Beans that would stop before the locks anyway, were it not for the added dependency on a
- *     {@code ReactorResourceFactory}.
- * </ul>
- *
- * <p>The dependencies are declared at shutdown, for which this bean is in the phase that stops first. If they existed
- * earlier, destroying an unrelated factory would also destroy the locks and their users. Only the dependency on the
- * locks' own connection factory is declared at startup.
+ * <p>The locks are made to depend on the factories. Application beans that inject the locks, and some that use them
+ * indirectly, are made to depend on the locks. The remaining beans are not stopped early, because code under a lock may
+ * still need them.
  *
  * @param locksBeanName the name of the locks bean
  */
@@ -47,10 +40,11 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
             "org.springframework.http.client.ReactorResourceFactory";
 
     /**
-     * Declares at startup that the locks depend on their own connection factory, so that Spring stops the locks first.
+     * Makes the locks depend on their own Redis connection factory, so that Spring stops the locks first.
      *
-     * <p>This cannot wait for {@link #stop()}, which declares the other dependencies. Spring may stop the factory
-     * before it calls that method, if the factory depends on a bean in this registrar's lifecycle phase.
+     * <p>This dependency is added at startup, because the registrar's shutdown callback could come too late. Spring
+     * stops a bean's dependents before the bean itself. So a factory that depends on a bean in the first shutdown phase
+     * may stop before that callback runs.
      */
     public static void registerDependencyOnFactory(ConfigurableListableBeanFactory beans,
             RedisConnectionFactory locksFactory) {
@@ -66,6 +60,11 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         // There is nothing to start.
     }
 
+    /**
+     * Adds the bean dependencies that determine the shutdown order. They are added only now, as shutdown begins,
+     * because Spring destroys a bean's dependents along with the bean. If they existed earlier, destroying an unrelated
+     * connection factory would also destroy the locks and their users.
+     */
     @Override
     public void stop() {
         for (String factory : beans.getBeanNamesForType(RedisConnectionFactory.class, false, false)) {
@@ -83,49 +82,49 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
     }
 
     /**
-     * Returns the lifecycle beans that must stop before the {@code ReactiveRedisLocks}, because they may take a lock as
-     * they stop. The candidates are the beans in the same lifecycle phase that are defined before the locks, because
-     * Spring visits those first. {@link #canSafelyStopBeforeLocks} leaves out any that running work may still need.
+     * Returns the lifecycle beans that must stop before the {@code ReactiveRedisLocks} bean, because they may take a
+     * lock while they stop.
      */
     private List<String> findLockCallersToStopFirst(BeanDependencyGraph graph) {
         List<String> lockUsers = new ArrayList<>(graph.findSingletonNames(ShutdownOrderRegistrar::hasLockedMethods));
         lockUsers.add(locksBeanName);
         int phase = graph.lifecyclePhase(LocksLifecycle.BEAN_NAME);
+        // Consider only the beans of the locks' phase that are defined before the locks. Spring normally stops these
+        // beans first. But the locks depend on the connection factories, and so stop as soon as Spring reaches a
+        // factory, possibly ahead of these beans.
         return graph.lifecycleBeansByDescendingPhase().stream().filter(bean -> graph.lifecyclePhase(bean) == phase)
                 .takeWhile(bean -> !isLocksBean(bean))
                 .filter(bean -> canSafelyStopBeforeLocks(graph, bean, lockUsers)).toList();
     }
 
     /**
-     * Returns whether Spring can safely stop this bean before the locks bean. All of these must be true:
-     * <ul>
-     * <li>The bean is not in {@code lockUsers} (the locks bean and the beans with {@code @Locked} methods).
-     * <li>It depends on one of those beans, directly or indirectly, so it may take locks.
-     * <li>No bean that uses locks needs it.
-     * <li>No prototype, scoped bean or factory bean needs it. Such a bean cannot be checked for {@code @Locked} methods
-     *     here.
-     * </ul>
+     * Returns whether the bean may take locks through other beans, and is safe to stop while code under a lock is still
+     * running. Stopping is safe if no other bean that may take locks depends on this bean.
+     *
+     * @param lockUsers the {@code ReactiveRedisLocks} bean and the beans with {@code @Locked} methods. The result is
+     *     false for each of them.
      */
     private boolean canSafelyStopBeforeLocks(BeanDependencyGraph graph, String bean, List<String> lockUsers) {
         Set<String> otherUsers = graph.withTransitiveDependents(lockUsers, other -> !other.equals(bean));
         return !lockUsers.contains(bean)
                 && !Collections.disjoint(otherUsers, List.of(beans.getDependenciesForBean(bean)))
                 && graph.withTransitiveDependents(List.of(bean), any -> true).stream()
+                        // A prototype, scoped bean or factory bean cannot be checked for @Locked methods here. If such
+                        // a bean depends on this bean, stopping early counts as unsafe.
                         .allMatch(dependent -> graph.isPlainSingleton(dependent) && !otherUsers.contains(dependent));
     }
 
     /**
-     * Makes the locks bean stop before each {@code ReactorResourceFactory} in the same lifecycle phase. Code that is
-     * finishing under a lock may still need the factory's {@code WebClient} connections.
+     * Makes the locks bean depend on each {@code ReactorResourceFactory} in its lifecycle phase, so that Spring stops
+     * the locks first. Code that is finishing under a lock may still need the factory's {@code WebClient} connections.
      *
-     * <p>Factories in a phase that stops earlier are ignored. Otherwise the locks would close in that phase, while its
-     * other beans are still stopping.
-     *
-     * @return the beans that used to stop before the locks bean, but now stop after it. The caller restores their
-     *     order.
+     * @return the beans that used to stop before the locks, but that the locks now overtake by stopping ahead of a
+     *     factory. The caller makes these beans depend on the locks, so that they stop earlier still.
      */
     private List<String> orderLocksBeforeHttpResources(BeanDependencyGraph graph) {
         List<String> overtaken = new ArrayList<>(findBeansStoppedBeforeLocks(graph));
+        // Leave out the factories of an earlier shutdown phase. Depending on such a factory would close the locks in
+        // that phase, while the phase's other beans are still stopping.
         graph.findSingletonNames(ShutdownOrderRegistrar::isReactorResourceFactory).stream()
                 .filter(factory -> graph.lifecyclePhase(factory) == graph.lifecyclePhase(LocksLifecycle.BEAN_NAME))
                 .forEach(factory -> beans.registerDependentBean(factory, LocksLifecycle.BEAN_NAME));
@@ -166,6 +165,7 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         return true;
     }
 
+    /** Returns the phase that Spring stops first, so that this bean can still change the order of the later phases. */
     @Override
     public int getPhase() {
         return Integer.MAX_VALUE;

@@ -54,8 +54,8 @@ public record ConditionallyDecoratedFlow(Flow<?> original, Flow<?> decorated, Pr
     }
 
     /**
-     * Forwards a {@code buffer} or {@code flowOn} call to both wrapped flows. This lets Kotlin reconfigure a buffer
-     * that a wrapped flow already has, instead of adding a second one.
+     * Applies a {@code buffer} or {@code flowOn} call to both flows that this flow chooses between: the original and
+     * the decorated one. Kotlin can then reconfigure their existing buffers instead of adding a second buffer.
      */
     @Override
     public Flow<Object> fuse(CoroutineContext context, int capacity, BufferOverflow overflow) {

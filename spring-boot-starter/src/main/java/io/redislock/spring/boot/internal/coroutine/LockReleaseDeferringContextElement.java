@@ -53,9 +53,9 @@ final class LockReleaseDeferringContextElement extends AbstractCoroutineContextE
             public void subscribe(CoreSubscriber<? super Object> actual) {
                 LockReleaseDeferringContextElement element =
                         new LockReleaseDeferringContextElement(actual.currentContext());
-                // Keep the lock held until updateThreadContext takes over that job. An unconfined coroutine starts
-                // inside subscribe(). A cancel just before its updateThreadContext call would otherwise release the
-                // lock, but come too late to keep the coroutine from running.
+                // Defer the lock's release while subscribe() runs, because an unconfined coroutine starts inside that
+                // call. The coroutine defers the release itself, but only once it has started. A cancel just before
+                // that moment would otherwise release the lock while the coroutine goes on to run.
                 Disposable startupHold = element.holdScopeAndTrackCoroutine(WorkScope::deferRelease);
                 try {
                     coroutine.apply(caller.minusKey(Job.Key).plus(element)).subscribe(actual);

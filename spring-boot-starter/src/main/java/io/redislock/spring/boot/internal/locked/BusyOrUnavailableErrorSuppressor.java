@@ -14,20 +14,12 @@ import java.util.regex.Pattern;
 import reactor.util.context.ContextView;
 
 /**
- * Decides which errors a method with {@code skipIfBusy} turns into an empty result. A busy lock always gives an empty
- * result.
- *
- * <p>In a scheduled job, the error "Redis is unavailable" gives an empty result too. A job may run every second, and
- * Spring would log each failure with its stack trace. So only one such error a minute is passed on. The others are
- * still recorded in the scheduler's Micrometer observation, so that the scheduler's meters count those runs as failed.
- *
- * <p>That error is suppressed only if it would go straight to the scheduler, because any other code might want to
- * handle it. The call stack must therefore show all of the following:
+ * Decides which errors a method with {@code skipIfBusy} turns into an empty result:
  * <ul>
- * <li>The scheduler called the method. Another caller, such as a different job, may have a fallback for the error.
- * <li>The scheduler also subscribed to the result. If other code subscribes, that code is retrying the job.
- * <li>Only framework code stands between the scheduler and the method. Spring's retry advice needs to see errors, so it
- *     does not count as framework code.
+ * <li>"The lock is busy" always becomes an empty result.
+ * <li>"Redis is unavailable" normally stays an error. In a scheduled job, however, only one such error a minute is
+ *     passed on, and the rest become empty results. Otherwise Spring would log a stack trace for every run, perhaps
+ *     every second.
  * </ul>
  */
 final class BusyOrUnavailableErrorSuppressor {
@@ -53,11 +45,14 @@ final class BusyOrUnavailableErrorSuppressor {
     /**
      * Returns a factory for the predicate that selects which errors become an empty result.
      *
-     * <p>Call this method during the call of the locked method, and apply the factory during each subscription. Each
-     * step reads the call stack to find out whether Spring's scheduler is the caller.
+     * <p>The predicate depends on whether Spring's scheduler runs the job, which only the call stack shows. So call
+     * this method on the thread that calls the locked method. Apply the factory on the thread that subscribes to the
+     * result.
      */
     Function<ContextView, Predicate<Throwable>> createSuppressedErrorPredicateFactory() {
         boolean calledByScheduler = scheduled && isCalledByScheduler();
+        // Suppress "Redis is unavailable" only if the scheduler both called the job and subscribed to its result. Any
+        // other caller or subscriber may need the error, for a fallback or a retry.
         return context -> calledByScheduler && isCalledByScheduler()
                 ? busy().or(unavailable().and(error -> trySuppressRepeatedError(error, context)))
                 : busy();
@@ -67,10 +62,15 @@ final class BusyOrUnavailableErrorSuppressor {
         if (errorRateLimit.tryAcquire("")) {
             return false;
         }
+        // Record the suppressed error in Micrometer, so that the scheduler's meters still count the run as failed.
         context.<Observation>getOrEmpty(OBSERVATION_CONTEXT_KEY).ifPresent(execution -> execution.error(error));
         return true;
     }
 
+    /**
+     * Returns whether the call stack leads to Spring's scheduler through framework code only. Application code or
+     * Spring's retry advice in between gives false, because such code may need to see the job's errors.
+     */
     private static boolean isCalledByScheduler() {
         return StackWalker.getInstance(StackWalker.Option.SHOW_HIDDEN_FRAMES).walk(frames -> frames
                 .map(StackWalker.StackFrame::getClassName).takeWhile(FRAMEWORK_CLASS_NAME.asMatchPredicate())

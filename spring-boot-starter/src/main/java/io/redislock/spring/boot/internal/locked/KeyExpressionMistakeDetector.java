@@ -45,10 +45,11 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
     private boolean collectionJoined;
 
     /**
-     * Creates a detector that records the values used in one evaluation of a lock key's SpEL expression.
+     * Creates a detector for one evaluation of a lock key's SpEL expression.
      *
-     * @param hasSingletonListLiteral whether the expression contains a list literal with one element, as in
-     *     <code>'order:' + {#id}</code>. A list of one element is then recorded as that element, not as a collection.
+     * @param hasSingletonListLiteral whether the expression has braces around a single value, as in <code>'order:' +
+     *     {#id}</code>. SpEL reads that as a list, but the key comes out as intended. So the detector does not report a
+     *     one-element list as a mistake in such an expression.
      */
     KeyExpressionMistakeDetector(boolean hasSingletonListLiteral) {
         this.hasSingletonListLiteral = hasSingletonListLiteral;
@@ -63,8 +64,8 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
     public boolean canConvert(@Nullable TypeDescriptor source, TypeDescriptor target) {
         if (source != null && target.getType() == String.class
                 && !(hasSingletonListLiteral && List.class.isAssignableFrom(source.getType()))) {
-            // Record here too that the type is turned into text. For a type without a converter, SpEL skips
-            // convertValue and calls toString() itself.
+            // Remember that SpEL may turn this type into text. If the type has no converter, SpEL calls toString()
+            // directly, so convertValue never sees the type.
             convertedTypes.add(source.getType());
         }
         return STANDARD_CONVERTER.canConvert(source, target);
@@ -166,8 +167,9 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
      * explains why such a key is a mistake.
      */
     List<Field> findBoxedValueClassFields(List<String> keys) {
-        // Search only if SpEL has converted a value class to a string, or a key has a parenthesis as in
-        // "AccountId(v=7)". The parenthesis test catches expressions that call toString() themselves.
+        // Skip the search of the arguments if nothing suggests that a key contains a Kotlin value class. There are two
+        // signs: SpEL has converted such a class to text, or a key has a parenthesis, as in "AccountId(v=7)". An
+        // explicit toString() call leaves only the second sign.
         if (!KotlinValueClassBox.anyKeyContainsParenthesis(keys)
                 && !anyConvertedTypeMatches(KotlinValueClassBox::isValueClass)) {
             return List.of();

@@ -84,8 +84,8 @@ final class LazyLocksBeanLookup {
     }
 
     /**
-     * Delays the subscription to a {@code Flux} until the call can use {@link #get} without blocking an event loop. See
-     * {@link #deferUntilBeanAvailable(Mono)}.
+     * Subscribes to the {@code Flux} only once it can fetch the locks bean without blocking an event loop. There is a
+     * delay only during startup, when another thread may first have to create that bean.
      */
     <T> Flux<T> deferUntilBeanAvailable(Flux<T> call) {
         return startupThread == null ? call : Flux.defer(() -> canLookUpOnCurrentThread() ? call

@@ -23,14 +23,15 @@ import org.springframework.aop.framework.AdvisorChainFactory;
 import org.springframework.aop.interceptor.ExposeInvocationInterceptor;
 
 /**
- * Builds the advice chains of a proxy that has locks or transactions, without changing the proxy's advisors. In each
- * chain, it replaces transaction advice with a {@link LockHoldingTransactionInterceptor}.
- *
- * <p>It also wraps the whole chain of a {@link Locked} method, for advice that calls {@code proceed()} twice, as method
- * security may. Spring's own invocation runs each interceptor only once, so the second call would skip the lock. The
- * wrapper uses a {@link RepeatableInvocation}, which runs all remaining advice every time.
- *
- * <p>This is a chain factory and not an advisor, because the wrapper must stay outermost even if advice is added later.
+ * Builds the advice chains of a proxy with {@link Locked} or transactional methods, without changing the proxy's
+ * advisors. It makes two changes to the chains that Spring would build:
+ * <ul>
+ * <li>It wraps transaction advice in a {@link LockHoldingTransactionInterceptor}, which keeps a lock held until the
+ *     transaction has ended.
+ * <li>It makes every {@code proceed()} in a locked method's chain run all the remaining advice. Some advice, such as
+ *     method security, may call {@code proceed()} twice. Spring runs each interceptor only once, so the second call
+ *     would otherwise skip the lock.
+ * </ul>
  */
 public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements AdvisorChainFactory, Serializable {
 
@@ -57,6 +58,8 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
         List<Object> chain = new ArrayList<>(advice.subList(0, lockIndex));
         chain.add(locked);
         chain.addAll(insertContextAndCancellationBridges(advice.subList(lockIndex + 1, advice.size())));
+        // One outermost interceptor runs the whole chain, so that a repeated proceed() takes the lock again. An advisor
+        // could not add this interceptor, because advice that is added later might end up outside it.
         return List.of(new RepeatableChainInterceptor(type, chain));
     }
 

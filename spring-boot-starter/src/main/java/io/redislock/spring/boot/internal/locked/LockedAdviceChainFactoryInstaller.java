@@ -28,8 +28,8 @@ public record LockedAdviceChainFactoryInstaller(int order)
     }
 
     /**
-     * Installs the chain factory in the proxy of a bean that is in a circular reference. For such a bean, this is the
-     * only callback that receives the proxy.
+     * Installs the factory that builds lock-aware advice chains in the proxy of a bean with a circular reference.
+     * Spring creates such a proxy early, and does not pass it to {@link #postProcessAfterInitialization}.
      */
     @Override
     public Object getEarlyBeanReference(Object bean, String beanName) {

@@ -105,9 +105,11 @@ public record LockedAnnotationDeclaration(Method method, Method annotatedMethod,
     }
 
     /**
-     * Creates the declaration from the annotation that Spring finds for {@code specific}, or else from that of
-     * {@code fallback}. The fallback is needed because Spring does not recognize that a Kotlin method {@code run(long)}
-     * implements a generic {@code run(T)}.
+     * Creates the declaration from the {@code @Locked} annotation that applies to a method.
+     *
+     * @param specific the implementing method, for which Spring looks up the annotation first
+     * @param fallback the annotated method, usually in a supertype, which is used if that lookup finds nothing. Spring
+     *     does not recognize, for example, that a Kotlin {@code run(long)} implements a generic {@code run(T)}.
      */
     private static LockedAnnotationDeclaration of(Method specific, Method fallback) {
         MergedAnnotation<Locked> own = findLockedAnnotation(specific);

@@ -31,8 +31,8 @@ import reactor.core.publisher.Mono;
  * An invocation of a {@link Locked} Kotlin method that suspends, returns a {@code Flow}, or both. The class is loaded
  * only for such methods, so other applications do not need Kotlin.
  *
- * <p>It takes the lock with {@code withLockMany}, and not with the coroutine API, because the advice between the lock
- * and the method works with publishers.
+ * <p>The library has both a Reactor API and a coroutine API for locking. This class uses the Reactor API, because the
+ * Spring advice between the lock and the method works with publishers.
  */
 record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutineRun.LockWrapper lockWrapper) {
 
@@ -91,12 +91,7 @@ record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutin
         }, done));
     }
 
-    /**
-     * Calls the method, and wraps its flow so that the lock is not released while the flow is being collected.
-     *
-     * <p>The release waits only for the locked call's own coroutines. Some advice, such as transaction advice, collects
-     * the flow in an unrelated coroutine. The wrapper then moves the collection to one of the call's own coroutines.
-     */
+    /** Calls the method, and wraps its flow so that the lock is not released while the flow is being collected. */
     private Flow<@Nullable Object> createLockHoldingFlow(LockedCoroutineRun call, MethodInvocation innermostInvocation)
             throws Throwable {
         Flow<?> flow = (Flow<?>) Objects.requireNonNull(
@@ -105,6 +100,9 @@ record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutin
                 () -> describeMethod() + " returned null");
         Flow<Object> bridged = FlowFluxConverter.toFlow(call.runInCallerContext(context ->
                 FlowFluxConverter.toFlux(() -> flow, context)));
+        // The lock's release waits only for coroutines that this library has started for the locked method. Advice,
+        // such as transaction advice, may start a separate coroutine to collect the flow. In that case, collect through
+        // "bridged", which runs the flow in a coroutine that the release waits for.
         return (collector, next) -> LockedCoroutineRun.isPresentIn(next.getContext())
                 ? flow.collect(collector::emit, next) : bridged.collect(collector, next);
     }

@@ -33,9 +33,8 @@ final class LockedReturnTypeChecks {
     }
 
     /**
-     * Checks that a method with {@code skipIfBusy} can return null or an empty result, as a skipped call does. If it
-     * cannot, a warning is logged. A primitive or boxed type throws instead, because callers would unbox the null.
-     * Scheduled methods are not checked, because their results are ignored.
+     * Warns if the return type of a {@code skipIfBusy} method does not allow the null or empty result of a skipped
+     * call. Scheduled methods are not checked, because their results are ignored.
      */
     static void checkReturnTypeSupportsSkipIfBusy(Method method, @Nullable ReactiveAdapter adapter,
             LockedMethodWarnings warnings) {
@@ -50,6 +49,8 @@ final class LockedReturnTypeChecks {
         String finding = "skipIfBusy leaves no result when the lock is busy, but the return type "
                 + type.getSimpleName() + " requires one";
         String remedy = "Return a nullable type, Unit or a publisher that may be empty, or remove skipIfBusy.";
+        // For a type such as int or Integer, reject the method instead of only warning. Its callers would unbox the
+        // null result of a skipped call, and fail.
         if (ClassUtils.isPrimitiveOrWrapper(type) && !ClassUtils.isVoidType(type)) {
             throw LockedMethod.refused(method, finding, remedy, null);
         }

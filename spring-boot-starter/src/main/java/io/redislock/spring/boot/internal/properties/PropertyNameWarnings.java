@@ -25,9 +25,13 @@ public final class PropertyNameWarnings {
 
     private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
     /**
-     * Matches a property name whose prefix resembles {@code redislock}, such as {@code spring.redis-lock}, once
-     * {@link #toLowerCaseAlphanumeric} has normalized the name. Group 1 is an Actuator prefix, if there is one. Group 2
-     * is the text after "redislock", and group 3 is that text without a leading "s".
+     * Matches a property name whose prefix resembles {@code redislock}, such as {@code spring.redis-lock.expiry}. The
+     * name must first be put in lower case and stripped of separators.
+     * <ul>
+     * <li>Group 1 is a leading Actuator part such as "management" or "managementhealth", if there is one.
+     * <li>Group 2 is the text after "redislock".
+     * <li>Group 3 is group 2 without a leading "s", in case the prefix was misspelled "redislocks".
+     * </ul>
      */
     private static final Pattern SIMILAR_PREFIX = Pattern.compile(
             "(?:spring(?:boot|data)?|(management(?:health|endpoints?)?))?(?:reactive)?redislock(s?(.+))");

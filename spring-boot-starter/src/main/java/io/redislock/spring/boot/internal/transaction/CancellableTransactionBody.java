@@ -90,9 +90,9 @@ final class CancellableTransactionBody {
     }
 
     /**
-     * Drops the reference from this transaction's {@code RunningCoroutines} to those of the enclosing calls. The
-     * transaction's Reactor context may outlive the transaction, and would otherwise keep those objects from being
-     * garbage collected.
+     * Prevents a memory leak after the transaction has ended. The object that tracks this transaction's coroutines
+     * refers to the tracker of the surrounding locked call or transaction. This method clears that reference, because a
+     * Reactor context may keep the inner tracker alive for longer.
      */
     void detachFromEnclosingCoroutineTracker() {
         coroutines.detachFromEnclosing();

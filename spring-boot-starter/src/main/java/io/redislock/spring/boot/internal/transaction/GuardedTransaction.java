@@ -45,8 +45,8 @@ import reactor.util.context.ContextView;
  *
  * <p><b>Terms.</b>
  * <ul>
- * <li>The <i>body</i> is the run of the method itself. After a cancel or a failure, it has <i>stopped</i> once the call
- *     that subscribed to it has returned and its coroutines have ended.
+ * <li>The <i>body</i> is the run of the method itself. A cancelled or failed body may keep running for a moment. It has
+ *     <i>stopped</i> once {@code subscribe()} on its publisher has returned and its coroutines have ended.
  * <li>A transactional call inside the body is a <i>child</i>, and this object is its <i>parent</i>.
  * <li>A call has <i>joined</i> if it runs in its caller's transaction. Such a call does not end the transaction.
  * <li>A transaction is <i>actual</i> if the database has begun one. With {@code NOT_SUPPORTED}, for example, it has
@@ -61,7 +61,8 @@ import reactor.util.context.ContextView;
  * <li>Spring begins the transaction, and calls the method through {@link #wrapBodyToFailOnCancel(Publisher,
  *     ContextView)}.
  * <li>The body completes, fails or is cancelled. This object waits for a cancelled or failed body to stop, and for
- *     cancelled children to end. A statement that they sent after the rollback would be auto-committed.
+ *     cancelled children to end. Otherwise they could send an SQL statement after the rollback, and the database would
+ *     auto-commit that statement.
  * <li>Spring gets the body's own outcome or, after a cancel, a {@link MethodCancelledError}. See
  *     {@link #watchEndOrForceRollback}.
  * <li>Spring commits or rolls back. Then {@link #cleanUpAndAllowLockRelease} lets the lock be released.
@@ -70,9 +71,6 @@ import reactor.util.context.ContextView;
  * <p><b>An unresponsive database.</b> If a rollback takes longer than the lock's expiry, {@link TransactionEndDeadline}
  * calls {@link #abandonRollbackWait}. The wait for a commit is never abandoned, because the commit may still take
  * effect.
- *
- * <p><b>Revocation.</b> When a lock is revoked, its key may be deleted only if the method can no longer write. This
- * object reports that as an {@link ActivityAwaitedAfterCancel}.
  */
 final class GuardedTransaction implements ActivityAwaitedAfterCancel {
 
@@ -189,8 +187,12 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     /**
-     * Returns whether the method was cancelled and is not in auto-commit mode. In that mode, a statement may still take
-     * effect after the cancel.
+     * Returns whether the application's transactional method has been cancelled. The result is always false for a
+     * method that runs without a database transaction. Its SQL statements are auto-committed, and may still take effect
+     * after the cancel.
+     *
+     * <p>When an operator takes a lock away from its holder, the library uses this result to decide whether deleting
+     * the lock's key is safe.
      */
     @Override
     public boolean wasToldToStop() {
@@ -304,9 +306,9 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     /**
-     * Prepares the end of a transaction that this call has begun. Normally, the returned {@code Mono} completes empty,
-     * and Spring commits or rolls back according to the method's own result. After a cancel, the {@code Mono} fails,
-     * which forces a rollback.
+     * Returns the {@code Mono} that is appended to the transactional method's publisher, just before Spring ends the
+     * transaction. Normally the {@code Mono} is empty, so the method's own result decides between commit and rollback.
+     * After a cancel, the {@code Mono} fails, so that Spring rolls back.
      */
     private Mono<Object> watchEndOrForceRollback(ContextView context, boolean actual) {
         phase = Phase.UNCANCELLABLE;
@@ -321,8 +323,8 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
             synchronizations.add(new CancelledMethodCommitVeto());
             return forceRollback(context, actual);
         }
-        // Spring now commits or rolls back. Register the deadline for Spring's callbacks, so that it learns which. The
-        // lock stops waiting for a slow rollback, but a slow commit only causes a warning.
+        // Add the "deadline" object as a transaction listener, so that it can time the commit or rollback that follows.
+        // The lock stops waiting for a slow rollback, but a slow commit only causes a warning.
         if (actual) {
             synchronizations.add(deadline);
         }
@@ -333,6 +335,9 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
         if (actual) {
             deadline.startRollbackTimer();
         }
+        // Pause before the rollback if the cancelled method may still be sending a write. Skip the pause if a suspended
+        // outer transaction is about to continue. That transaction needs its connection at once, and Spring restores
+        // the connection only after this rollback.
         boolean delayed = mayStillWrite(context) && !willCallerTransactionResume();
         Mono<Void> delay = delayed ? time.delayThenLeaveTimerThread(ROLLBACK_DELAY).then() : Mono.empty();
         return delay.then(Mono.error(new MethodCancelledError()));
@@ -349,9 +354,6 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     /**
      * Returns whether an outer transaction is suspended for this one, and will continue afterwards. An example is a
      * {@code REQUIRES_NEW} method that times out, after which its caller runs a fallback.
-     *
-     * <p>If so, the rollback must not wait for {@link #ROLLBACK_DELAY}: the outer transaction needs its database
-     * connection at once, and Spring restores it only after the rollback.
      */
     private boolean willCallerTransactionResume() {
         return callerSynchronizations != null && (parent == null || !parent.body.isCancelled());

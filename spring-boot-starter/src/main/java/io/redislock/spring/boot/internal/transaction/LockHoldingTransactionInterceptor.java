@@ -20,10 +20,14 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
 /**
- * Wraps Spring's transaction interceptor, so that a lock is not released before a reactive transaction under it has
- * ended. To do that, it has a {@link GuardedTransaction} decorate two publishers: the one that the method returns
- * to Spring's interceptor, and the one that Spring's interceptor returns. This class can be loaded in an application
- * without spring-tx.
+ * Wraps Spring's transaction interceptor, so that a lock stays held until a reactive transaction under that lock has
+ * ended. It uses {@link GuardedTransaction} to wrap two publishers:
+ * <ul>
+ * <li>The transactional method's result, so that a cancel makes Spring roll back.
+ * <li>The result of Spring's interceptor, so that the lock's release waits for the commit or rollback.
+ * </ul>
+ *
+ * <p>This class can be loaded in an application without spring-tx.
  */
 public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runnable onBlockingTransaction)
         implements MethodInterceptor {
@@ -70,8 +74,9 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
         private volatile boolean proceeded;
         private volatile boolean returned;
         /**
-         * The method's reactive result type. It is set only when a subscriber runs the transaction under a lock. While
-         * it is null, {@link GuardedTransaction#wrapBodyToFailOnCancel} is not applied.
+         * The transactional method's reactive result type, needed to wrap its result so that a cancel causes a
+         * rollback. Only a transaction under a lock needs that wrapper, so the field stays null until the transaction
+         * starts under a lock.
          */
         private volatile @Nullable ReactiveResultType resultTypeUnderLock;
 
@@ -94,10 +99,11 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
     }
 
     /**
-     * The invocation that is passed to Spring's transaction interceptor. Under a lock, {@code proceed()} applies
-     * {@link GuardedTransaction#wrapBodyToFailOnCancel} to the method's result, so that a cancel makes Spring roll
-     * back. An extra interceptor could not do this job, because Spring would skip it when a retry resubscribes to the
-     * transaction.
+     * The invocation that is passed to Spring's transaction interceptor. Under a lock, {@code proceed()} wraps the
+     * transactional method's result, so that a cancel makes Spring roll back.
+     *
+     * <p>An extra interceptor could not add that wrapper reliably. A retry calls {@code proceed()} again on the same
+     * invocation, and Spring runs each interceptor only once per invocation.
      *
      * <p>All of {@link ProxyMethodInvocation} is implemented, because a subclass of Spring's interceptor may need it.
      */

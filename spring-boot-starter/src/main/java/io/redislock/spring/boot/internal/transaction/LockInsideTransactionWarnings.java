@@ -105,14 +105,13 @@ public final class LockInsideTransactionWarnings {
     }
 
     /**
-     * Returns whether the lock is for work that runs apart from the caller's transaction, such as a
-     * {@code singleFlight} computation; see {@link #withoutCallerTransaction}. A transaction on the current thread is
-     * then no reason to warn.
-     *
-     * <p>Returns false for further locks that the work itself acquires (their context has a {@code WorkScope}), because
-     * the work may have begun a transaction of its own.
+     * Returns whether the lock is for work that takes no part in the caller's transaction, such as a
+     * {@code singleFlight} computation. Such a lock needs no warning that it will be released before the caller
+     * commits.
      */
     private static boolean isDetachedFromCallerTransaction(ContextView context) {
+        // A WorkScope in the context means that the detached work is already running, and is acquiring a further lock.
+        // Return false for that lock, because the work may have begun a transaction of its own.
         return context.hasKey(LockInsideTransactionWarnings.class) && WorkScope.current(context) == null;
     }
 
@@ -138,9 +137,13 @@ public final class LockInsideTransactionWarnings {
     }
 
     /**
-     * Returns whether the caller runs inside work that already holds the lock on this key. Acquiring that key again
-     * needs no warning about transactions. A reentrant acquisition uses the outer lock, which was checked when it was
-     * acquired. A non-reentrant one gets a different warning, for acquiring a lock that the caller already holds.
+     * Returns whether the caller runs inside work that already holds the lock on this key. If so, the usual warning,
+     * that a lock taken inside a transaction is released before the commit, is left out:
+     * <ul>
+     * <li>A reentrant acquisition reuses the outer lock. If that lock was taken inside a transaction, it has already
+     *     caused the warning.
+     * <li>A non-reentrant acquisition gets a different warning, that the caller already holds the lock.
+     * </ul>
      */
     private boolean isHeldByEnclosingWork(ContextView context, String key) {
         WorkScope enclosing = CallContext.of(context).enclosingRunningScope();
