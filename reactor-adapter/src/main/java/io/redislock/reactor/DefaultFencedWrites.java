@@ -46,7 +46,7 @@ final class DefaultFencedWrites implements FencedWrites {
         this.scheduler = scheduler;
         Disposable retained = THREADS.retainThreads();
         this.closing = new MonoLosslessPublishOn<>(store.close().doFirst(outages::stopRecordingFailures)
-                .then(THREADS.flushLog())
+                .then(THREADS.awaitQueuedLogLines())
                 .doOnTerminate(retained::dispose).cache(), THREADS);
     }
 

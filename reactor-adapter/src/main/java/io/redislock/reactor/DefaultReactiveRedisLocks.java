@@ -76,7 +76,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.notes = new HolderNoteWriter(settings.instanceName(), store);
         this.leases = new LeaseServices(store, tokens, time, closing, signals, table, notes,
                 settings.fencingRetention());
-        this.engine = new EngineHooks(time, admission::spareCapacity, closing::mustRejectAcquisition);
+        this.engine = new EngineHooks(time, admission::spareCapacityForParallelAcquisitions,
+                closing::mustRejectAcquisition);
         this.scheduler = settings.scheduler();
         this.keyPrefix = settings.keyPrefix();
         this.defaults = settings.defaults();
@@ -88,7 +89,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
                 .doOnTerminate(outages::stopRecordingFailures)
                 .then(Mono.defer(store::close))
                 .doOnTerminate(leases::stopTimersAndFlushWarnings)
-                .then(time.applicationCodeExecutor().flushLog())
+                .then(time.applicationCodeExecutor().awaitQueuedLogLines())
                 .doOnTerminate(threads::dispose)
                 .cache();
         this.flights = new SingleFlightRegistry(leases, time, closing, signals, admission);

@@ -41,7 +41,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineHooks engine, Sh
             boolean nested = call.isInsideRunningWork();
             WorkScope acquiringScope = call.acquiringScope();
             if (acquiringScope != null) {
-                acquiringScope.attachEngine(engine, nested);
+                acquiringScope.setClockAndShutdownCheck(engine, nested);
             }
             CallContext.MultiKeyCallbacks multiKeyPart = call.multiKeyCallbacks();
             if (multiKeyPart != null) {

@@ -46,7 +46,7 @@ public interface RedisLock {
      * @param context a Reactor context
      */
     static Optional<RedisLock> current(ContextView context) {
-        return Optional.ofNullable(WorkScope.current(context)).map(WorkScope::guard)
+        return Optional.ofNullable(WorkScope.current(context)).map(WorkScope::protectingLock)
                 .map(guard -> (RedisLock) guard.handle());
     }
 

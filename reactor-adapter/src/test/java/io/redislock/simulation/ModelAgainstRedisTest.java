@@ -12,8 +12,8 @@ import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.SharedKeyBatch;
-import io.redislock.internal.protocol.SharedKeyBatch.LeaseChange;
-import io.redislock.internal.protocol.SharedKeyBatch.LeaseChangeKind;
+import io.redislock.internal.protocol.SharedKeyBatch.ReleaseOrExtension;
+import io.redislock.internal.protocol.SharedKeyBatch.ReleaseOrExtensionKind;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.TakeReply;
 import io.redislock.reactor.internal.lettuce.LettuceLockStore;
@@ -150,10 +150,10 @@ class ModelAgainstRedisTest {
 
     /** An owner may occur in several changes, and in the acquisition too. */
     private void batch(SeededRandom random, Client client, LockKey lock, List<OwnerToken> owners, Duration expiry) {
-        List<LeaseChange> changes = Stream.generate(() -> random.oneOf(List.of(LeaseChangeKind.values())))
+        List<ReleaseOrExtension> changes = Stream.generate(() -> random.oneOf(List.of(ReleaseOrExtensionKind.values())))
                 .limit(random.nextInt(1, 5))
-                .map(operation -> new LeaseChange(operation, random.oneOf(owners).value(),
-                        operation == LeaseChangeKind.RELEASE ? Duration.ZERO
+                .map(operation -> new ReleaseOrExtension(operation, random.oneOf(owners).value(),
+                        operation == ReleaseOrExtensionKind.RELEASE ? Duration.ZERO
                                 : expiry.plusHours(100L * random.nextInt(2))))
                 .toList();
         SharedKeyBatch batch = new SharedKeyBatch(changes, owners.subList(0, random.nextInt(4)), expiry);

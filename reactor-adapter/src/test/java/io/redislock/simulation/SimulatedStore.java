@@ -112,7 +112,7 @@ final class SimulatedStore implements LockStore, InFlightLimiterProvider, Proces
             SharedKeyBatch.Reply reply = redis.run(key, batch);
             if (IntStream.range(0, reply.changeReplies().size())
                     .anyMatch(at -> reply.changeReplies().get(at) == OwnedReply.DONE
-                    && batch.changes().get(at).operation() != SharedKeyBatch.LeaseChangeKind.PROLONG)) {
+                    && batch.changes().get(at).operation() != SharedKeyBatch.ReleaseOrExtensionKind.PROLONG)) {
                 link.publish(key.onTheWire());
             }
             return reply;
@@ -140,7 +140,7 @@ final class SimulatedStore implements LockStore, InFlightLimiterProvider, Proces
 
     @Override
     public Mono<Answer<OwnedReply>> evict(LockKey key, Duration timeout) {
-        return send("evict", key, "", timeout, redis -> publishIfDone(key, redis.evict(key)));
+        return send("evict", key, "", timeout, redis -> publishIfDone(key, redis.deleteLockIfOwnerGenerated(key)));
     }
 
     @Override
@@ -228,8 +228,8 @@ final class SimulatedStore implements LockStore, InFlightLimiterProvider, Proces
 
     private void reportReleases(LockKey key, SharedKeyBatch batch, SharedKeyBatch.Reply reply) {
         for (int at = 0; at < batch.changes().size(); at++) {
-            SharedKeyBatch.LeaseChange change = batch.changes().get(at);
-            if (change.operation() != SharedKeyBatch.LeaseChangeKind.PROLONG) {
+            SharedKeyBatch.ReleaseOrExtension change = batch.changes().get(at);
+            if (change.operation() != SharedKeyBatch.ReleaseOrExtensionKind.PROLONG) {
                 reportReleases(key, change.owner(), change.expiry(), reply.changeReplies().get(at));
             }
         }

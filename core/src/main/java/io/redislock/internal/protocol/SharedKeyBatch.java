@@ -15,15 +15,15 @@ import org.jspecify.annotations.Nullable;
  *     batch acquires nothing.
  * @param expiry the expiry of the new leases
  */
-public record SharedKeyBatch(List<LeaseChange> changes, List<OwnerToken> tokens, Duration expiry) {
+public record SharedKeyBatch(List<ReleaseOrExtension> changes, List<OwnerToken> tokens, Duration expiry) {
 
-    public enum LeaseChangeKind {
+    public enum ReleaseOrExtensionKind {
 
         RELEASE("release"), EXTEND("extend"), PROLONG("prolong");
 
         private final String wireName;
 
-        LeaseChangeKind(String wireName) {
+        ReleaseOrExtensionKind(String wireName) {
             this.wireName = wireName;
         }
     }
@@ -33,7 +33,7 @@ public record SharedKeyBatch(List<LeaseChange> changes, List<OwnerToken> tokens,
      *
      * @param expiry the new expiry of the lease, or zero for a release
      */
-    public record LeaseChange(LeaseChangeKind operation, String owner, Duration expiry) {
+    public record ReleaseOrExtension(ReleaseOrExtensionKind operation, String owner, Duration expiry) {
     }
 
     /**

@@ -38,7 +38,8 @@ class LoggingTest {
 
     @BeforeEach
     void capture() {
-        TimeSource.SYSTEM.applicationCodeExecutor().flushLog().block(Await.PATIENCE); // the lines of earlier tests
+        // the lines of earlier tests
+        TimeSource.SYSTEM.applicationCodeExecutor().awaitQueuedLogLines().block(Await.PATIENCE);
         System.setErr(new PrintStream(logged, true, StandardCharsets.UTF_8));
     }
 
@@ -125,7 +126,7 @@ class LoggingTest {
     }
 
     private List<String> lines() {
-        TimeSource.SYSTEM.applicationCodeExecutor().flushLog().block(Await.PATIENCE);
+        TimeSource.SYSTEM.applicationCodeExecutor().awaitQueuedLogLines().block(Await.PATIENCE);
         return logged.toString(StandardCharsets.UTF_8).lines().toList();
     }
 }

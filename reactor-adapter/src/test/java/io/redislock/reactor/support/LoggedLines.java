@@ -14,7 +14,7 @@ public final class LoggedLines implements AutoCloseable {
     private final ByteArrayOutputStream written = new ByteArrayOutputStream();
 
     public LoggedLines() {
-        TimeSource.SYSTEM.applicationCodeExecutor().flushLog().block(Await.PATIENCE);
+        TimeSource.SYSTEM.applicationCodeExecutor().awaitQueuedLogLines().block(Await.PATIENCE);
         System.setErr(new PrintStream(written, true, StandardCharsets.UTF_8));
     }
 
@@ -23,7 +23,7 @@ public final class LoggedLines implements AutoCloseable {
     }
 
     public List<String> with(String text) {
-        TimeSource.SYSTEM.applicationCodeExecutor().flushLog().block(Await.PATIENCE);
+        TimeSource.SYSTEM.applicationCodeExecutor().awaitQueuedLogLines().block(Await.PATIENCE);
         return written.toString(StandardCharsets.UTF_8).lines().filter(line -> line.contains(text)).toList();
     }
 

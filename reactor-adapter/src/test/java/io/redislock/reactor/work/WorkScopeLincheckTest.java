@@ -4,8 +4,8 @@ import static io.redislock.reactor.support.Interleavings.check;
 import static io.redislock.reactor.support.Interleavings.explore;
 import static io.redislock.reactor.support.Interleavings.inParallel;
 
+import io.redislock.reactor.internal.work.LockProtectingWork;
 import io.redislock.reactor.internal.work.SingleLockGuard;
-import io.redislock.reactor.internal.work.WorkGuard;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.reactor.support.Interleavings;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -17,7 +17,7 @@ import reactor.util.context.Context;
 @Tag("thorough")
 class WorkScopeLincheckTest {
 
-    private static final WorkGuard LOCK = new SingleLockGuard(Interleavings.unusedLock());
+    private static final LockProtectingWork LOCK = new SingleLockGuard(Interleavings.unusedLock());
 
     @Test
     void holdKeepsEveryLockThatItFindsAndEachIsReleasedOnce() {

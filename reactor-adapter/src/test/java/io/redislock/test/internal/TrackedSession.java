@@ -4,7 +4,7 @@ import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.SharedKeyBatch;
-import io.redislock.internal.protocol.SharedKeyBatch.LeaseChangeKind;
+import io.redislock.internal.protocol.SharedKeyBatch.ReleaseOrExtensionKind;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -35,11 +35,11 @@ public final class TrackedSession extends InMemoryRedisSession {
         }
         List<OwnedReply> replies = new ArrayList<>();
         boolean changed = false;
-        for (SharedKeyBatch.LeaseChange change : batch.changes()) {
+        for (SharedKeyBatch.ReleaseOrExtension change : batch.changes()) {
             boolean owned = shared.hasLeaseOf(change.owner());
             replies.add(owned ? OwnedReply.DONE : OwnedReply.ABSENT);
             changed |= owned && shared.trySetLeaseExpiry(change.owner(), change.expiry(),
-                    change.operation() == LeaseChangeKind.PROLONG);
+                    change.operation() == ReleaseOrExtensionKind.PROLONG);
         }
         int before = shared.leaseCount();
         AcquireReply acquired = acquires

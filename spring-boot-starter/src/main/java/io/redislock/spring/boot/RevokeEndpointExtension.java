@@ -1,6 +1,6 @@
 package io.redislock.spring.boot;
 
-import io.redislock.reactor.internal.inspection.TimeUntilFreeResultSlot;
+import io.redislock.reactor.internal.inspection.TimeUntilFreeAfterRevoke;
 import java.security.Principal;
 import java.time.Duration;
 import java.util.Comparator;
@@ -44,11 +44,12 @@ record RevokeEndpointExtension(ReactiveRedisLocks locks) {
         Principal user = security.getPrincipal();
         LOG.warn("Revoking the lock " + WireText.shown(key) + " was requested through Actuator by "
                 + (user == null ? "an anonymous user" : WireText.shown(String.valueOf(user.getName()))));
-        TimeUntilFreeResultSlot revokedKeyTime = new TimeUntilFreeResultSlot();
+        TimeUntilFreeAfterRevoke revokedKeyTime = new TimeUntilFreeAfterRevoke();
         try {
-            return locks.revoke(key).contextWrite(context -> context.put(TimeUntilFreeResultSlot.class, revokedKeyTime))
+            return locks.revoke(key)
+                    .contextWrite(context -> context.put(TimeUntilFreeAfterRevoke.class, revokedKeyTime))
                     .flatMap(revoked -> revoked ? Mono.just(buildRevokedResponse(key, revokedKeyTime))
-                            : buildNotHeldResponse(key));
+                            : buildNotRevokedResponseWithHolders(key));
         } catch (IllegalArgumentException badKey) {
             throw new InvalidEndpointRequestException("Not the key of a lock", "Not the key of a lock", badKey);
         }
@@ -63,7 +64,7 @@ record RevokeEndpointExtension(ReactiveRedisLocks locks) {
      * <li>Otherwise, {@code freeIn} gives the time until the key is free, if that time is known.
      * </ul>
      */
-    private Map<String, Object> buildRevokedResponse(String key, TimeUntilFreeResultSlot revokedKeyTime) {
+    private Map<String, Object> buildRevokedResponse(String key, TimeUntilFreeAfterRevoke revokedKeyTime) {
         return locks.holds().stream().filter(held -> held.revoked() && held.key().equals(key))
                 .map(LocalHold::waitsFor).max(Comparator.naturalOrder())
                 .filter(stage -> stage != LocalHold.Stage.WORK)
@@ -72,7 +73,7 @@ record RevokeEndpointExtension(ReactiveRedisLocks locks) {
                 .orElse(Map.of("revoked", true));
     }
 
-    private Mono<Map<String, Object>> buildNotHeldResponse(String key) {
+    private Mono<Map<String, Object>> buildNotRevokedResponseWithHolders(String key) {
         return locks.inspect(key).map(info -> buildResponse(false, "holders", info.holders()))
                 .timeout(INSPECT_TIMEOUT).onErrorReturn(Map.of("revoked", false));
     }

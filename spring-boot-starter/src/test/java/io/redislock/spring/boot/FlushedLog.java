@@ -11,7 +11,7 @@ public final class FlushedLog {
     }
 
     public static String read(CapturedOutput output) {
-        TimeSource.SYSTEM.applicationCodeExecutor().flushLog().block(Await.PATIENCE);
+        TimeSource.SYSTEM.applicationCodeExecutor().awaitQueuedLogLines().block(Await.PATIENCE);
         return output.getAll();
     }
 }

@@ -85,7 +85,7 @@ class SilentDatabaseTest extends TransactionFixture {
             Object result = method.invoke(locks, arguments);
             return !method.getName().equals("acquireOrFail") ? result : Mono.deferContextual(context ->
                     ((Mono<?>) result).doOnNext(lock -> CallContext.of(context).acquiringScope()
-                            .attachEngine(EngineHooks.withoutEngine(capturing, () -> false), false)));
+                            .setClockAndShutdownCheck(EngineHooks.withoutEngine(capturing, () -> false), false)));
         });
     }
 

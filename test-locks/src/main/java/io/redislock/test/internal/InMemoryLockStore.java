@@ -150,7 +150,7 @@ public class InMemoryLockStore implements LockStore {
 
     @Override
     public Mono<Answer<OwnedReply>> evict(LockKey key, Duration timeout) {
-        return answer(Command.EVICT, timeout, () -> session.evict(key));
+        return answer(Command.EVICT, timeout, () -> session.deleteLockIfOwnerGenerated(key));
     }
 
     @Override

@@ -89,7 +89,7 @@ public class InMemoryRedisSession {
         return setExpiryIfOwned(key, value, Duration.ZERO, false);
     }
 
-    public OwnedReply evict(LockKey key) {
+    public OwnedReply deleteLockIfOwnerGenerated(LockKey key) {
         Entry held = getUnlessExpired(key.onTheWire());
         if (held == null) {
             return OwnedReply.ABSENT;

@@ -140,7 +140,7 @@ public final class LeaderElection {
         }
 
         private boolean wasStartedWhileClosing() {
-            return scope != null && requireWorkScope().wasRequestedWhileClosing();
+            return scope != null && requireWorkScope().wasLeadershipRequestedWhileClosing();
         }
 
         private boolean isClosing() {

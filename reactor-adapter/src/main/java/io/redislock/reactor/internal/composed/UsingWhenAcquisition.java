@@ -20,9 +20,9 @@ import reactor.util.context.Context;
  * {@link UsingWhenLockTracker} records every lock that the {@code Mono} acquires.
  *
  * <p>If the {@code Mono} fails, completes empty or is cancelled, this class releases the locks. Otherwise it emits them
- * as one {@link UsingWhenHeldLocksGuard}, which {@link GuardedWorkOperator} releases after the application's work.
+ * as one {@link UsingWhenLockLossGuard}, which {@link GuardedWorkOperator} releases after the application's work.
  */
-public final class UsingWhenAcquisition extends Mono<UsingWhenHeldLocksGuard> {
+public final class UsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
 
     private final Mono<? extends RedisLock> acquisition;
 
@@ -33,12 +33,12 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenHeldLocksGuard> {
     public static <T> GuardedWorkOperator<?, T> createWorkOperator(Mono<? extends RedisLock> acquisition,
             Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
         Objects.requireNonNull(work, "work");
-        return new GuardedWorkOperator<UsingWhenHeldLocksGuard, T>(new UsingWhenAcquisition(acquisition),
+        return new GuardedWorkOperator<UsingWhenLockLossGuard, T>(new UsingWhenAcquisition(acquisition),
                 guard -> guard, false, guard -> work.apply(guard.handle()));
     }
 
     @Override
-    public void subscribe(CoreSubscriber<? super UsingWhenHeldLocksGuard> actual) {
+    public void subscribe(CoreSubscriber<? super UsingWhenLockLossGuard> actual) {
         AcquisitionSubscriber subscriber = new AcquisitionSubscriber(actual);
         // Call onSubscribe before the acquisition starts, so that the subscriber can cancel from the beginning. The
         // application's Mono may acquire a lock even before it signals onSubscribe.
@@ -55,12 +55,12 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenHeldLocksGuard> {
     private static final class AcquisitionSubscriber extends Operators.DeferredSubscription
             implements CoreSubscriber<RedisLock> {
 
-        private final CoreSubscriber<? super UsingWhenHeldLocksGuard> actual;
+        private final CoreSubscriber<? super UsingWhenLockLossGuard> actual;
         private final UsingWhenLockTracker locksToRelease;
         private final AtomicBoolean outcomeClaimed = new AtomicBoolean();
         private final Context context;
 
-        AcquisitionSubscriber(CoreSubscriber<? super UsingWhenHeldLocksGuard> actual) {
+        AcquisitionSubscriber(CoreSubscriber<? super UsingWhenLockLossGuard> actual) {
             this.actual = actual;
             this.locksToRelease = new UsingWhenLockTracker(actual.currentContext(), this::abortAcquisition);
             this.context = locksToRelease.addToContext(actual.currentContext());
@@ -81,7 +81,7 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenHeldLocksGuard> {
                 return;
             }
             WorkScope work = Objects.requireNonNull(CallContext.of(context).acquiringScope(), "around work");
-            UsingWhenHeldLocksGuard guard = locksToRelease.createGuard(emitted, work);
+            UsingWhenLockLossGuard guard = locksToRelease.createGuard(emitted, work);
             try {
                 guard.requireHeld();
             } catch (Throwable unusable) {

@@ -245,7 +245,7 @@ public final class UsingWhenLockTracker {
      * Combines the locks that this {@code usingWhen} still holds into one guard, which reports the loss of any lock and
      * releases them all. Also adds the locks to the given {@code WorkScope}, where nested calls can find them.
      */
-    synchronized UsingWhenHeldLocksGuard createGuard(RedisLock emitted, WorkScope work) {
+    synchronized UsingWhenLockLossGuard createGuard(RedisLock emitted, WorkScope work) {
         List<RedisLock> others = new ArrayList<>();
         boolean finishOnCancel = false;
         for (TrackedLock each : trackedLocks) {
@@ -257,7 +257,7 @@ public final class UsingWhenLockTracker {
                 }
             }
         }
-        return new UsingWhenHeldLocksGuard(emitted, others, finishOnCancel, this);
+        return new UsingWhenLockLossGuard(emitted, others, finishOnCancel, this);
     }
 
     /**

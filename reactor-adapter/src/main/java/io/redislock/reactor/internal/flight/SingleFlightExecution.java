@@ -178,18 +178,18 @@ final class SingleFlightExecution<T> {
     }
 
     private void removeCancelledCaller(FlightCaller<T> caller) {
-        if (tryRemoveCaller(caller)) {
+        if (removeCallerCancellingUnwantedLoad(caller)) {
             caller.disposeWaitResources();
         }
     }
 
     private void removeAndFinishCaller(FlightCaller<T> caller, Mono<T> outcome) {
-        if (tryRemoveCaller(caller)) {
+        if (removeCallerCancellingUnwantedLoad(caller)) {
             caller.finishWith(outcome);
         }
     }
 
-    private boolean tryRemoveCaller(FlightCaller<T> caller) {
+    private boolean removeCallerCancellingUnwantedLoad(FlightCaller<T> caller) {
         synchronized (this) {
             if (!callers.remove(caller)) {
                 return false;

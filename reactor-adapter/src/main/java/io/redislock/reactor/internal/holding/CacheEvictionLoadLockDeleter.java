@@ -87,7 +87,7 @@ final class CacheEvictionLoadLockDeleter {
             backlog.inFlight++;
         }
         ShutdownPhaseTracker.PendingOperation pending = shutdown.delayClose();
-        drainDeletionBacklogOfServer(server).startWith(key).concatMap(this::deleteLock, 0)
+        emitBacklogKeysUntilEmpty(server).startWith(key).concatMap(this::deleteLock, 0)
                 .doOnTerminate(pending::markDone)
                 .subscribe();
         return true;
@@ -116,7 +116,7 @@ final class CacheEvictionLoadLockDeleter {
         return removed;
     }
 
-    private Flux<LockKey> drainDeletionBacklogOfServer(Object server) {
+    private Flux<LockKey> emitBacklogKeysUntilEmpty(Object server) {
         return Flux.generate(keys -> {
             LockKey next = pollBacklogOrFreeSlot(server);
             if (next == null) {

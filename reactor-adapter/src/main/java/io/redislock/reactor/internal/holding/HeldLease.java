@@ -112,7 +112,7 @@ public final class HeldLease extends HeldLeaseState {
 
     /** The subscriber owns the handle now, or the work begins. */
     public void onUsed() {
-        Duration reservedFor = time.startHoldLimits();
+        Duration reservedFor = time.recordStartOfUse();
         if (reservedFor != null && options().maxHold().isEmpty()) {
             Objects.requireNonNull(renewal, "reserved").endReservation(reservedFor);
         }

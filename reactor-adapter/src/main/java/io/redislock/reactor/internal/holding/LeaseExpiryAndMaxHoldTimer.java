@@ -134,7 +134,7 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
     }
 
     /**
-     * Stops the hold time from counting toward {@code maxHold} and {@code holdAtLeast} until {@link #startHoldLimits}
+     * Stops the hold time from counting toward {@code maxHold} and {@code holdAtLeast} until {@link #recordStartOfUse}
      * is called. This is for a call such as {@code withLocks} that has acquired this key and still waits for others.
      */
     void suspendHoldLimits() {
@@ -148,7 +148,7 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
      *
      * @return how long this key was held during such a wait, or {@code null} if there was no such wait to end
      */
-    @Nullable Duration startHoldLimits() {
+    @Nullable Duration recordStartOfUse() {
         used = true;
         if (reservedFor != null) {
             return null;

@@ -23,7 +23,7 @@ import java.time.Duration;
  */
 final class ReleaseReplayPacer {
 
-    private enum RateLimitEvidence { NONE, SUSPECTED, CONFIRMED }
+    private enum RateLimitCertainty { NONE, SUSPECTED, CONFIRMED }
 
     static final int KEYS_PER_ROUND = 16;
     private static final Duration ROUND_INTERVAL = Duration.ofMillis(10);
@@ -33,7 +33,7 @@ final class ReleaseReplayPacer {
     private final TimeSource clock;
     private final ReleaseRetryThrottle throttle;
     /** How certain it is that the server has a rate limit. Guarded by this object's monitor. */
-    private RateLimitEvidence rateLimit = RateLimitEvidence.NONE;
+    private RateLimitCertainty rateLimit = RateLimitCertainty.NONE;
     /**
      * When the server last showed a sign of a rate limit: it answered some reads, and then replied with an unrecognized
      * error. Guarded by this object's monitor.
@@ -65,7 +65,7 @@ final class ReleaseReplayPacer {
     }
 
     synchronized boolean isRateLimited() {
-        return rateLimit == RateLimitEvidence.CONFIRMED;
+        return rateLimit == RateLimitCertainty.CONFIRMED;
     }
 
     synchronized void onPassStarted() {
@@ -79,13 +79,13 @@ final class ReleaseReplayPacer {
     synchronized int beginRoundAndGetKeyLimit() {
         roundStartNanos = clock.nanoTime();
         if (roundStartNanos - lastCutOffNanos > RATE_LIMIT_MEMORY_NANOS) {
-            rateLimit = RateLimitEvidence.NONE;
-        } else if (rateLimit == RateLimitEvidence.SUSPECTED && unfamiliarError && throttle.hasRecentRejections()) {
-            rateLimit = RateLimitEvidence.CONFIRMED;
+            rateLimit = RateLimitCertainty.NONE;
+        } else if (rateLimit == RateLimitCertainty.SUSPECTED && unfamiliarError && throttle.hasRecentRejections()) {
+            rateLimit = RateLimitCertainty.CONFIRMED;
         }
         roundFailed = false;
         unfamiliarError = false;
-        return rateLimit == RateLimitEvidence.CONFIRMED ? 1 : KEYS_PER_ROUND;
+        return rateLimit == RateLimitCertainty.CONFIRMED ? 1 : KEYS_PER_ROUND;
     }
 
     synchronized void recordSuccessfulKeyCheck() {
@@ -109,9 +109,10 @@ final class ReleaseReplayPacer {
         if (anyKeyChecked && unfamiliarError) {
             anyKeyChecked = false;
             lastCutOffNanos = now;
-            rateLimit = rateLimit == RateLimitEvidence.NONE ? RateLimitEvidence.SUSPECTED : RateLimitEvidence.CONFIRMED;
+            rateLimit = rateLimit == RateLimitCertainty.NONE ? RateLimitCertainty.SUSPECTED
+                    : RateLimitCertainty.CONFIRMED;
         }
-        if (roundFailed || rateLimit == RateLimitEvidence.CONFIRMED) {
+        if (roundFailed || rateLimit == RateLimitCertainty.CONFIRMED) {
             return SLOW_ROUND_INTERVAL;
         }
         return Duration.ofNanos(Math.max(0, roundStartNanos + ROUND_INTERVAL.toNanos() - now));

@@ -5,8 +5,8 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.SharedKeyBatch;
-import io.redislock.internal.protocol.SharedKeyBatch.LeaseChange;
-import io.redislock.internal.protocol.SharedKeyBatch.LeaseChangeKind;
+import io.redislock.internal.protocol.SharedKeyBatch.ReleaseOrExtension;
+import io.redislock.internal.protocol.SharedKeyBatch.ReleaseOrExtensionKind;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.store.Answer;
@@ -114,13 +114,13 @@ final class SharedKeyCommandBatcher {
 
     Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout) {
         return !isBatched(key) ? store.release(key, value, timeout) : addToBatch(key,
-                singleChangeRequest(LeaseChangeKind.RELEASE, value, Duration.ZERO), timeout, true,
+                describeLeaseChangeForBatch(ReleaseOrExtensionKind.RELEASE, value, Duration.ZERO), timeout, true,
                 () -> store.release(key, value, timeout));
     }
 
     Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout) {
         return !isBatched(key) ? store.extend(key, value, expiry, timeout) : addToBatch(key,
-                singleChangeRequest(LeaseChangeKind.EXTEND, value, expiry), timeout, true,
+                describeLeaseChangeForBatch(ReleaseOrExtensionKind.EXTEND, value, expiry), timeout, true,
                 () -> store.extend(key, value, expiry, timeout));
     }
 
@@ -132,7 +132,8 @@ final class SharedKeyCommandBatcher {
             Duration timeout) {
         Supplier<Mono<Answer<OwnedReply>>> unbatched = () -> store.prolong(key, value, expiry, fencing, timeout);
         return isBatched(key)
-                ? addToBatch(key, singleChangeRequest(LeaseChangeKind.PROLONG, value, expiry), timeout, false,
+                ? addToBatch(key, describeLeaseChangeForBatch(ReleaseOrExtensionKind.PROLONG, value, expiry),
+                        timeout, false,
                 unbatched) : unbatched.get();
     }
 
@@ -140,8 +141,9 @@ final class SharedKeyCommandBatcher {
         return key.sharing().isShared() && store.batches() != null;
     }
 
-    private static SharedKeyBatch singleChangeRequest(LeaseChangeKind operation, String value, Duration expiry) {
-        return new SharedKeyBatch(List.of(new LeaseChange(operation, value, expiry)), List.of(), Duration.ZERO);
+    private static SharedKeyBatch describeLeaseChangeForBatch(ReleaseOrExtensionKind operation, String value,
+            Duration expiry) {
+        return new SharedKeyBatch(List.of(new ReleaseOrExtension(operation, value, expiry)), List.of(), Duration.ZERO);
     }
 
     private <T> Mono<Answer<T>> addToBatch(LockKey key, SharedKeyBatch request, Duration timeout, boolean urgent,
@@ -291,7 +293,7 @@ final class SharedKeyCommandBatcher {
          * @param last the batch's last command. The script call is traced as part of this command.
          */
         private void sendAsOneScript(BatchedCommand<?> last) {
-            List<LeaseChange> changes = new ArrayList<>();
+            List<ReleaseOrExtension> changes = new ArrayList<>();
             commands.forEach(command -> changes.addAll(command.request.changes()));
             // A batch has at most one attempt to acquire the key, and send() puts that attempt last. So the last
             // command supplies the attempt's arguments, which are empty if the batch has no attempt.

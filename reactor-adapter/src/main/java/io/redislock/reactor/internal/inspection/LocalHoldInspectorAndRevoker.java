@@ -49,14 +49,14 @@ public final class LocalHoldInspectorAndRevoker {
 
     /**
      * Revokes every lease that this instance holds on the key, and returns whether any lease was revoked. If the
-     * caller's context has a {@link TimeUntilFreeResultSlot}, records there when the leases expire.
+     * caller's context has a {@link TimeUntilFreeAfterRevoke}, records there when the leases expire.
      */
     public boolean revoke(LockKey key, ContextView caller) {
         boolean anyRevoked = false;
         for (HeldLease held : table.holders(key)) {
             if (held.revoke()) {
                 anyRevoked = true;
-                caller.<TimeUntilFreeResultSlot>getOrEmpty(TimeUntilFreeResultSlot.class)
+                caller.<TimeUntilFreeAfterRevoke>getOrEmpty(TimeUntilFreeAfterRevoke.class)
                         .ifPresent(result -> result.onLeaseRevoked(held.time().timeUntilKeyExpires()));
             }
         }

@@ -62,7 +62,7 @@ final class ClientSwitchingConnections implements Connections {
          * Closes the connections, and then shuts down the library's own client, which opened them. Each step is awaited
          * only for a limited time, because it would never finish on a blocked event loop.
          */
-        Mono<Void> close() {
+        Mono<Void> closeAndShutDownClient() {
             return awaitWithinGracePeriod(connections.close())
                     .then(awaitWithinGracePeriod(Mono.fromFuture(derivedClient::shutdownAsync)));
         }
@@ -165,7 +165,8 @@ final class ClientSwitchingConnections implements Connections {
         TimeSource.SYSTEM.schedule(() -> {
             // The old connections are closed first, so that none of their replies arrives after a reply on the new
             // connections.
-            Mono<Void> closing = old.connections == placeholder ? Mono.empty() : awaitWithinGracePeriod(last.close());
+            Mono<Void> closing = old.connections == placeholder ? Mono.empty()
+                    : awaitWithinGracePeriod(last.closeAndShutDownClient());
             closing.subscribe(null, null, () -> connectOrAwaitClient(next));
         }, Duration.ZERO);
         return next;
@@ -173,13 +174,13 @@ final class ClientSwitchingConnections implements Connections {
 
     private synchronized void connectOrAwaitClient(CurrentClientRoute next) {
         if (route == next) {
-            Mono<?> step = next.client == null ? awaitClient(next) : connect(next, next.client);
+            Mono<?> step = next.client == null ? awaitClient(next) : connectWithRetries(next, next.client);
             connectTask.update(step.delaySubscription(TimeSource.SYSTEM.delay(Duration.ZERO)).subscribe());
         }
     }
 
     private Mono<?> awaitClient(CurrentClientRoute waiting) {
-        return sourceClient.doOnError(cause -> onConnectFailed(waiting, cause))
+        return sourceClient.doOnError(cause -> recordConnectFailure(waiting, cause))
                 // Keep asking for the Lettuce client. Ask again soon if the connection factory is merely stopped. Wait
                 // longer after any other failure, such as a bean that cannot be created.
                 .retryWhen(Retry.from(failures -> failures.concatMap(failed ->
@@ -188,23 +189,23 @@ final class ClientSwitchingConnections implements Connections {
                 .doOnNext(origin -> parkCommandsAndScheduleReconnect(waiting, origin));
     }
 
-    private Mono<?> connect(CurrentClientRoute next, AbstractRedisClient origin) {
+    private Mono<?> connectWithRetries(CurrentClientRoute next, AbstractRedisClient origin) {
         return Mono.defer(() -> {
             // Give up connecting if the application has shut down its Lettuce client. This call is made for its side
             // effect: if the client is shut down, it changes the field "route". The next statement sees that change and
             // completes empty.
             currentConnections();
             return route != next ? Mono.<ClientConnections>empty() : RedisEndpointConnector.closeIfCancelled(
-                    unwanted -> unwanted.close().subscribe(), null, () -> opener.apply(origin));
+                    unwanted -> unwanted.closeAndShutDownClient().subscribe(), null, () -> opener.apply(origin));
         })
                 // Store or close the new connections before they reach retryWhen. That operator can drop a value, and
                 // dropped connections would stay open forever.
                 .doOnNext(fresh -> adoptOrCloseNewConnections(next, fresh))
-                .doOnError(cause -> onConnectFailed(next, cause))
+                .doOnError(cause -> recordConnectFailure(next, cause))
                 .retryWhen(new FailedFeatureRetryBackoff(TimeSource.SYSTEM, RETRY_DELAY, GRACE_PERIOD).asRetrySpec());
     }
 
-    private synchronized void onConnectFailed(CurrentClientRoute attemptedRoute, Throwable cause) {
+    private synchronized void recordConnectFailure(CurrentClientRoute attemptedRoute, Throwable cause) {
         if (route == attemptedRoute) {
             lastFailure = cause;
         }
@@ -216,7 +217,7 @@ final class ClientSwitchingConnections implements Connections {
             fresh.connections.watch(currentWatcher);
         }
         if (!tryAdopt(attemptedRoute, fresh)) {
-            fresh.close().subscribe();
+            fresh.closeAndShutDownClient().subscribe();
             return;
         }
         placeholder.server().disconnect();
@@ -272,7 +273,7 @@ final class ClientSwitchingConnections implements Connections {
             connectTask.dispose();
             sourcePolling.dispose();
             return route.connections == placeholder ? placeholder.close()
-                    : Mono.whenDelayError(placeholder.close(), lastOpened.close());
+                    : Mono.whenDelayError(placeholder.close(), lastOpened.closeAndShutDownClient());
         });
     }
 }

@@ -78,7 +78,7 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
      * @param sought the holders' values that the caller is looking for. If a read-only server has none of them, the
      *     {@code Mono} completes empty, because the primary may still have one.
      */
-    Mono<Set<String>> readOwners(LockKey key, Set<String> sought, Duration timeout) {
+    Mono<Set<String>> readCurrentOwnerValues(LockKey key, Set<String> sought, Duration timeout) {
         return runReadScript(READ_OWNERS_SCRIPT, key, timeout).mapNotNull(reply -> {
             boolean readOnly = reply.startsWith(READ_ONLY_PREFIX);
             Set<String> owners = parseStoredLock(readOnly ? reply.substring(READ_ONLY_PREFIX.length()) : reply).leases()

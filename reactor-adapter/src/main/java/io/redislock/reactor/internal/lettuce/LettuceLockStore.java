@@ -66,7 +66,7 @@ public final class LettuceLockStore implements LockStore, InFlightLimiterProvide
     @Override
     public String notifications(String keyOnTheWire) {
         PubSubFallbackWaiterNotifier pubSub = connections.to(keyOnTheWire).pubSub();
-        return pubSub == null ? LockStore.super.notifications(keyOnTheWire) : pubSub.describeMode();
+        return pubSub == null ? LockStore.super.notifications(keyOnTheWire) : pubSub.describePubSubOrPolling();
     }
 
     @Override
@@ -202,7 +202,7 @@ public final class LettuceLockStore implements LockStore, InFlightLimiterProvide
 
     @Override
     public Mono<Set<String>> owners(LockKey key, boolean shared, Set<String> sought, Duration timeout) {
-        return new LettuceInspectionStore(connections).readOwners(key, sought, timeout);
+        return new LettuceInspectionStore(connections).readCurrentOwnerValues(key, sought, timeout);
     }
 
     @Override

@@ -46,7 +46,7 @@ record LettuceQueueStore(Connections connections, String lockKey, @Nullable PubS
 
     @Override
     public Mono<Answer<Optional<String>>> getAndSet(String key, String value) {
-        return sendRequest(StoreRequest.swap(keyOnTheWire(key), value, KEY_LIFETIME_MILLIS));
+        return sendRequest(StoreRequest.swap(queueKeyInLockSlot(key), value, KEY_LIFETIME_MILLIS));
     }
 
     @Override
@@ -54,15 +54,15 @@ record LettuceQueueStore(Connections connections, String lockKey, @Nullable PubS
         if (pubSub == null || connections.to(lockKey).unreachable(Duration.ZERO) != null) {
             return getAndSet(key, value);
         }
-        return pubSub.runPublishingScript(SET_SCRIPT, keyOnTheWire(key), new String[] {value, KEY_LIFETIME_MILLIS},
-                ReplyType.INTEGER,
+        return pubSub.runPublishingScript(SET_SCRIPT, queueKeyInLockSlot(key),
+                new String[] {value, KEY_LIFETIME_MILLIS}, ReplyType.INTEGER,
                 request -> new StoreCall<>(connections, request, OwnedReply::parse, KEY_LIFETIME).as(Purpose.HELPER),
                 getAndSet(key, value).map(set -> new Answer<>(OwnedReply.DONE, set.resent()))).contextWrite(context);
     }
 
     @Override
     public Mono<Answer<Optional<String>>> readNode(String key) {
-        String node = keyOnTheWire(key);
+        String node = queueKeyInLockSlot(key);
         Mono<Answer<Optional<String>>> read = sendRequest(StoreRequest.get(node));
         PubSubNotifyingCommandRunner untracked = pubSub;
         return untracked == null ? read
@@ -73,13 +73,14 @@ record LettuceQueueStore(Connections connections, String lockKey, @Nullable PubS
 
     @Override
     public Mono<Boolean> renewIfExists(String key) {
-        return sendRequest(StoreRequest.expire(keyOnTheWire(key), KEY_LIFETIME_MILLIS))
+        return sendRequest(StoreRequest.expire(queueKeyInLockSlot(key), KEY_LIFETIME_MILLIS))
                 .map(answer -> answer.reply() == 1);
     }
 
     @Override
     public Mono<?> compareAndSet(String key, String expected, @Nullable String value) {
-        return sendRequest(StoreRequest.eval(COMPARE_AND_SET_SCRIPT, keyOnTheWire(key), expected, value == null ? ""
+        return sendRequest(StoreRequest.eval(COMPARE_AND_SET_SCRIPT, queueKeyInLockSlot(key), expected,
+                value == null ? ""
                 : value, KEY_LIFETIME_MILLIS));
     }
 
@@ -91,7 +92,7 @@ record LettuceQueueStore(Connections connections, String lockKey, @Nullable PubS
      * <p>A mixed queue would get stuck. A process that uses client tracking publishes no messages, so it would not wake
      * a Pub/Sub process that waits behind it.
      */
-    private String keyOnTheWire(String key) {
+    private String queueKeyInLockSlot(String key) {
         return connections.inSlotOf(lockKey, pubSub == null ? key : key + ":pubsub");
     }
 

@@ -174,7 +174,7 @@ public final class AdmissionControl {
      * already unfinished. An operation with many keys uses this to decide how many to acquire in parallel, which saves
      * round trips.
      */
-    public synchronized long spareCapacity() {
+    public synchronized long spareCapacityForParallelAcquisitions() {
         return Math.min(pendingLimit / 2 - pendingCalls,
                 MAX_RESERVE_SIZE - usedSlots[PendingCallCategory.FIRST_OF_KEY.ordinal()]);
     }

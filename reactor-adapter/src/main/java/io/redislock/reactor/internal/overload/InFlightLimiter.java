@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
  * work only for callers that have already given up.
  *
  * <p>After a long outage, the old queued commands get a lower priority, so that they do not slow down new calls; see
- * {@link #moveToOutageBacklog}.
+ * {@link #deprioritizeQueuedCommandsAfterOutage}.
  */
 public final class InFlightLimiter {
 
@@ -72,7 +72,7 @@ public final class InFlightLimiter {
      * Creates a limiter for commands that are sent to all of the given servers, as under Redlock. Each store must stand
      * for a single server.
      */
-    public static InFlightLimiter combinedForAllServers(List<LockStore> servers, TimeSource time) {
+    public static InFlightLimiter createForBroadcastCommands(List<LockStore> servers, TimeSource time) {
         LockKey any = LockKey.of("", "any");
         return servers.stream().filter(InFlightLimiterProvider.class::isInstance)
                 .map(server -> ((InFlightLimiterProvider) server).inFlightLimiter(any))
@@ -200,7 +200,7 @@ public final class InFlightLimiter {
             if (measuresLatency) {
                 // The server has replied, so it is no longer stalled. A command that failed before it was written skips
                 // this block, because it says nothing about the server.
-                moveToOutageBacklog(stallClock.currentStallNanos(), now);
+                deprioritizeQueuedCommandsAfterOutage(stallClock.currentStallNanos(), now);
                 stallClock.endCurrentStall(now);
                 inFlightLimit.adjustToReplyLatency(now - command.stateEnteredNanos, command == commandInLastSlot,
                         command.timeoutNanos);
@@ -232,7 +232,7 @@ public final class InFlightLimiter {
      *
      * @param silenceNanos how long the server sent no reply
      */
-    private void moveToOutageBacklog(long silenceNanos, long now) {
+    private void deprioritizeQueuedCommandsAfterOutage(long silenceNanos, long now) {
         for (QueuedCommand command = ordinaryQueue.first(); command != null && command.timeoutNanos < silenceNanos;
                 command = ordinaryQueue.first()) {
             ordinaryQueue.remove(command);

@@ -149,7 +149,7 @@ public final class CrossProcessContentionState {
      *
      * @param queued whether this process had joined the queue of processes that wait for the lock
      */
-    public void onAcquired(boolean queued, long attemptNanos, boolean withRoomLeft, long now) {
+    public void updateTimeSliceAfterAcquisition(boolean queued, long attemptNanos, boolean withRoomLeft, long now) {
         if (rivalSeenSinceGrant) {
             lastContendedGrantNanos = now;
         } else if (queued && now - lastContendedGrantNanos > RETENTION_NANOS) {

@@ -48,7 +48,7 @@ public final class ApplicationCodeLoopTimeBudget {
     }
 
     /** Returns the current thread's budget, and creates it on first use. Must be called on the given event loop. */
-    public static ApplicationCodeLoopTimeBudget ofCurrentThread(Executor loop) {
+    public static ApplicationCodeLoopTimeBudget getOrCreateForEventLoop(Executor loop) {
         ApplicationCodeLoopTimeBudget budget = CURRENT.get();
         if (budget == null) {
             budget = new ApplicationCodeLoopTimeBudget(loop);
@@ -122,11 +122,14 @@ public final class ApplicationCodeLoopTimeBudget {
      * Records that the event loop has written a command or read a reply, for any connection, and so is not blocked.
      * Must be called on the event loop.
      */
-    public void onProgress() {
+    public void recordProgressForWatchdog() {
         progressCounter.lazySet(progressCounter.get() + 1);
     }
 
-    /** Returns a number that changes with each {@link #onProgress}, so that a watchdog can detect a blocked loop. */
+    /**
+     * Returns a number that changes with each {@link #recordProgressForWatchdog}, so that a watchdog can detect a
+     * blocked loop.
+     */
     public int progressCounter() {
         return progressCounter.get();
     }

@@ -56,7 +56,7 @@ public interface InlineOrOffloadExecutor extends Executor {
     }
 
     /** Waits briefly for queued log lines to be written, because they would be lost if the JVM exited now. */
-    default Mono<Void> flushLog() {
+    default Mono<Void> awaitQueuedLogLines() {
         return Mono.empty();
     }
 

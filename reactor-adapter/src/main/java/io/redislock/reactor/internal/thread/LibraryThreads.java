@@ -102,7 +102,7 @@ public final class LibraryThreads implements InlineOrOffloadExecutor {
     }
 
     @Override
-    public Mono<Void> flushLog() {
+    public Mono<Void> awaitQueuedLogLines() {
         Mono<Void> written = Mono.create(sink -> AsyncLogger.runWhenFlushed(() -> overflowPool.execute(sink::success)));
         return Mono.defer(() -> AsyncLogger.isFlushed() ? Mono.empty()
                 : written.timeout(LOG_FLUSH_TIMEOUT, Mono.empty(), timer));

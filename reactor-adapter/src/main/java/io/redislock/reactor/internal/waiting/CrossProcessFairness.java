@@ -168,7 +168,7 @@ final class CrossProcessFairness {
             // has overwritten the key, including that placeholder, so no command is needed to remove it.
             writerMark = null;
         }
-        entry.turn.onAcquired(isQueued(), attemptNanos, roomLeft, now);
+        entry.turn.updateTimeSliceAfterAcquisition(isQueued(), attemptNanos, roomLeft, now);
         leaveQueue();
     }
 
@@ -216,11 +216,11 @@ final class CrossProcessFairness {
             // Join the queue a second time, but keep the original place, which still decides when this process tries
             // for the lock. The queue may be intact: a holder's renewal changes the key and leaves it busy, just as a
             // new holder would.
-            replacePlaceholderNode(joinQueue(first));
+            replaceOrRemoveExtraNode(joinQueue(first));
         }
     }
 
-    private void replacePlaceholderNode(@Nullable ProcessQueueNode next) {
+    private void replaceOrRemoveExtraNode(@Nullable ProcessQueueNode next) {
         if (placeholderNode != null) {
             entry.steps.send(placeholderNode::leaveQueue);
         }
@@ -235,7 +235,7 @@ final class CrossProcessFairness {
     }
 
     void leaveQueue() {
-        replacePlaceholderNode(null);
+        replaceOrRemoveExtraNode(null);
         if (node != null) {
             entry.steps.send(node::leaveQueue);
             node = null;

@@ -67,14 +67,14 @@ final class KeyWaiters {
 
     void addWaiter(Waiter waiter, long now) {
         waiters.add(waiter);
-        markWaiterAwaitingAnswer(waiter, now);
+        markWaiterDueForAttempt(waiter, now);
     }
 
     /**
      * Records that a waiting call is due to try for the lock, and is now waiting for the result of that try. A try is
      * due when the call arrives, after each retry delay, and when its wait ends.
      */
-    private void markWaiterAwaitingAnswer(Waiter waiter, long now) {
+    private void markWaiterDueForAttempt(Waiter waiter, long now) {
         waiter.attemptDue(now);
         waiters.await(waiter);
         attemptTracker.includeInNextTimeoutCheck(waiter, now);
@@ -92,7 +92,7 @@ final class KeyWaiters {
      */
     long runDueActions(long now) {
         for (Waiter due = waiters.due(now); due != null; due = waiters.due(now)) {
-            markWaiterAwaitingAnswer(due, now);
+            markWaiterDueForAttempt(due, now);
         }
         for (Waiter waiter : attemptTracker.collectTimedOutWaiters(waiters, now)) {
             if (attemptTracker.hasTimedOutBehindOthers(waiter)) {
@@ -358,7 +358,7 @@ final class KeyWaiters {
      * its call ends without the lock. Otherwise it goes on waiting.
      */
     private void rescheduleOrRejectAsBusy(Waiter waiter, long now) {
-        if (holders.isIncompatibleWith(waiter)) {
+        if (holders.hasLockVersusSemaphoreConflict(waiter)) {
             // A key cannot be used both as a semaphore and as a lock. This was checked when the waiter arrived, but
             // this process may have acquired the key since then.
             failWaiter(waiter, waiter.incompatibleKindError());

@@ -48,7 +48,7 @@ final class LocalKeyHolders {
         return oldest != null && (oldest.sharing().kind() != wanted.kind() || count >= wanted.maxHolders());
     }
 
-    boolean isIncompatibleWith(Waiter waiter) {
+    boolean hasLockVersusSemaphoreConflict(Waiter waiter) {
         return oldest != null && !oldest.sharing().isAllowedOnSameKeyAs(waiter.sharing());
     }
 

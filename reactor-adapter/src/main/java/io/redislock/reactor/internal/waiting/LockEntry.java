@@ -68,7 +68,7 @@ final class LockEntry extends ShutdownPhaseTracker.PendingOperation {
                 steps.then(waiter::reportAbandoned);
             } else if (waiter.isRejectedByClosing()) {
                 steps.then(() -> waiter.signalUnavailable(Unavailable.closed(waiter.key())));
-            } else if (holders.isIncompatibleWith(waiter)) {
+            } else if (holders.hasLockVersusSemaphoreConflict(waiter)) {
                 steps.then(() -> waiter.signalUnavailable(waiter.incompatibleKindError()));
             } else {
                 waiting = waiting == null ? new KeyWaiters(this) : waiting;

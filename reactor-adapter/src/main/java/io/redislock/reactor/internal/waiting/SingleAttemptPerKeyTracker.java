@@ -139,7 +139,7 @@ final class SingleAttemptPerKeyTracker {
         if (state == State.IDLE) {
             nextTimeoutCheckNanos = Nanos.NEVER;
         }
-        return waiters.size() == 1 && isCoveredByCommandTimeout(waiters.first()) ? Nanos.NEVER : nextTimeoutCheckNanos;
+        return waiters.size() == 1 && isAttemptInFlightFor(waiters.first()) ? Nanos.NEVER : nextTimeoutCheckNanos;
     }
 
     /** Returns the waiters whose command timeout has expired, or is about to expire, without a reply from Redis. */
@@ -153,7 +153,7 @@ final class SingleAttemptPerKeyTracker {
         for (Waiter waiter : waiters.all()) {
             long limitNanos = waiter.timesOutNanos(sinceNanos);
             if (now >= limitNanos - waiter.timeoutNanos() / TIMEOUT_TOLERANCE_DIVISOR
-                    && !isCoveredByCommandTimeout(waiter)) {
+                    && !isAttemptInFlightFor(waiter)) {
                 timedOut.add(waiter);
             } else {
                 nextTimeoutCheckNanos = Math.min(nextTimeoutCheckNanos,
@@ -175,7 +175,7 @@ final class SingleAttemptPerKeyTracker {
      * Returns whether a command to acquire the key is in flight on behalf of this waiting caller. If Redis does not
      * reply, that command times out by itself, so this class need not check the caller's timeout.
      */
-    private boolean isCoveredByCommandTimeout(@Nullable Waiter waiter) {
+    private boolean isAttemptInFlightFor(@Nullable Waiter waiter) {
         return state == State.IN_FLIGHT && attempt != null && attempt.waiter == waiter;
     }
 

@@ -36,7 +36,7 @@ import reactor.util.context.ContextView;
  * <li>{@link ExpectedLockDeletionMarker} is set by the starter's {@code SingleFlightCacheCall} for its
  *     {@code singleFlight} call. A deletion of the lock is then reported as a release, and the lease never passes
  *     directly to the next waiting call.
- * <li>{@code TimeUntilFreeResultSlot} is set by the Actuator endpoint when it revokes a lock. The {@code revoke} call
+ * <li>{@code TimeUntilFreeAfterRevoke} is set by the Actuator endpoint when it revokes a lock. The {@code revoke} call
  *     stores in it how long the key will take to become free.
  * <li>Micrometer's observation is set for the work by {@code ObservedLock}, which is a {@link WorkContext}. It is the
  *     parent of the work's spans.
@@ -48,7 +48,7 @@ import reactor.util.context.ContextView;
  * <p><b>Thread-locals.</b> A blocking function has no Reactor context, so {@link BlockingWorkThreadMarker} is also kept
  * in a thread-local. The other thread-locals describe a thread and not a call. Examples are
  * {@code ApplicationCodeLoopTimeBudget}, {@code NestedReplies} in {@code test-locks}, and the entry that a
- * {@code CacheEntryLoad} is loading.
+ * {@code PerCallerCacheEntryLoad} is loading.
  *
  * @param inheritedScope the innermost work whose Reactor context the call has inherited; that work may have ended
  * @param acquiringScope the work that will run under the requested lock; {@code null} for a plain {@code acquire},
@@ -147,7 +147,7 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
         return acquiringScope != null && acquiringScope.isLeaderTerm();
     }
 
-    static Context withAcquiringScope(Context caller, WorkScope scope) {
+    static Context withScopeOfUpcomingWork(Context caller, WorkScope scope) {
         CallContext call = of(caller);
         return new CallContext(call.inheritedScope, scope, false, call.multiKeyCallbacks, call.hasAdmissionPriority,
                 call.awaitedByRunningWork).storeIn(caller);

@@ -57,7 +57,7 @@ public final class GuardedWork {
                 lock -> Mono.<T>create(sink -> new BlockingWorkRunner<>(lock, call, sink).start()));
     }
 
-    /** See {@link WorkGuard#errorIfLost}. */
+    /** See {@link LockProtectingWork#errorIfLost}. */
     public static @Nullable LockLostException lossOf(RedisLock lock) {
         return new SingleLockGuard(lock).errorIfLost();
     }

@@ -15,12 +15,12 @@ import reactor.core.publisher.Operators;
  * @param <T> the type of the work's values
  * @param acquisition emits the lock; must not drop an acquired lock even after a cancel, because the lock would then
  *     not be released
- * @param guardFactory creates the {@link WorkGuard} through which the acquired lock is watched and released
+ * @param guardFactory creates the {@link LockProtectingWork} through which the acquired lock is watched and released
  * @param finishOnCancel whether the work runs to its end although the subscriber has cancelled;
- *     {@link WorkGuard#shouldFinishOnCancel} can also turn this on
+ *     {@link LockProtectingWork#shouldFinishOnCancel} can also turn this on
  * @param work creates the publisher that runs under the acquired lock
  */
-public record GuardedWorkOperator<L, T>(Mono<L> acquisition, Function<L, WorkGuard> guardFactory,
+public record GuardedWorkOperator<L, T>(Mono<L> acquisition, Function<L, LockProtectingWork> guardFactory,
         boolean finishOnCancel, Function<? super L, ? extends Publisher<? extends T>> work) {
 
     /** Returns a {@code Flux} that emits the work's values as they come, and completes or fails after the release. */

@@ -91,7 +91,7 @@ final class LockHolderTaskAwaitingThread implements Disposable {
             fallBack.run();
             return this;
         }
-        runLaterIfUnclaimed(SPARE_THREAD_FALLBACK_DELAY, fallBack);
+        scheduleCallbackIfStillWaiting(SPARE_THREAD_FALLBACK_DELAY, fallBack);
         return this;
     }
 
@@ -145,7 +145,7 @@ final class LockHolderTaskAwaitingThread implements Disposable {
     private void scheduleBacklogCheck(Scheduler scheduler, SchedulerBacklog waitingIn, int checkNumber,
             int checksSinceProgress) {
         int starts = waitingIn.startedTasks.get();
-        runLaterIfUnclaimed(BACKLOG_CHECK_INTERVAL, () -> {
+        scheduleCallbackIfStillWaiting(BACKLOG_CHECK_INTERVAL, () -> {
             int stuck = waitingIn.startedTasks.get() == starts ? checksSinceProgress : 0;
             if (stuck == MAX_CHECKS_WHILE_STUCK || checkNumber == MAX_CHECKS_WHILE_MOVING) {
                 waitingIn.warnOfLongWait(scheduler, key, BACKLOG_CHECK_INTERVAL.multipliedBy(checkNumber));
@@ -155,7 +155,7 @@ final class LockHolderTaskAwaitingThread implements Disposable {
         });
     }
 
-    private void runLaterIfUnclaimed(Duration delay, Runnable step) {
+    private void scheduleCallbackIfStillWaiting(Duration delay, Runnable step) {
         if (claimed.get()) {
             return;
         }

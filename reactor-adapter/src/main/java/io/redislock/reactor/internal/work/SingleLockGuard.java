@@ -6,10 +6,10 @@ import java.util.Optional;
 import reactor.core.publisher.Mono;
 
 /**
- * The {@link WorkGuard} for work under a single {@link RedisLock}. It uses only the public methods of the handle,
- * because the handle may be a decorator or a mock.
+ * The {@link LockProtectingWork} for work under a single {@link RedisLock}. It uses only the public methods of the
+ * handle, because the handle may be a decorator or a mock.
  */
-public record SingleLockGuard(RedisLock handle) implements WorkGuard {
+public record SingleLockGuard(RedisLock handle) implements LockProtectingWork {
 
     @Override
     public String key() {

@@ -11,7 +11,7 @@ import reactor.util.context.ContextView;
  * {@code RedisLock}. Work that runs under such locks keeps them in its {@link WorkScope}, so that a nested call can
  * find the locks that its callers hold.
  */
-public interface UndecoratedGrantedLock extends WorkGuard {
+public interface UndecoratedGrantedLock extends LockProtectingWork {
 
     LockState state();
 

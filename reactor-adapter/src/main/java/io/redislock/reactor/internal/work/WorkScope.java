@@ -46,8 +46,8 @@ import reactor.util.context.ContextView;
  * <li>{@code withLock} creates the scope, and requests the lock in the Reactor context from
  *     {@link #contextForAcquisition}.
  * <li>The code that acquires the lock finds the scope in that context. For each key, it supplies the library's clock
- *     ({@link #attachEngine}) and then the acquired lock ({@link #addGrant}). Both travel through the scope because the
- *     application may have put its own decorators between {@code withLock} and that code.
+ *     ({@link #setClockAndShutdownCheck}) and then the acquired lock ({@link #addGrant}). Both travel through the scope
+ *     because the application may have put its own decorators between {@code withLock} and that code.
  * <li>{@code withLock} calls {@link #begin} and {@link #markLocksInUse}, and runs the work in the Reactor context from
  *     {@link #contextForWork}.
  * <li>When the work's publisher ends or is cancelled, {@code withLock} lowers the count with
@@ -65,9 +65,9 @@ import reactor.util.context.ContextView;
 public final class WorkScope extends RevokedWorkStopTracker {
 
     /**
-     * The default clock and shutdown state, used until {@link #attachEngine} supplies the real ones. It never reports a
-     * shutdown. It uses Reactor's timers, so that a test with mocked locks, which keeps this default, can use virtual
-     * time.
+     * The default clock and shutdown state, used until {@link #setClockAndShutdownCheck} supplies the real ones. It
+     * never reports a shutdown. It uses Reactor's timers, so that a test with mocked locks, which keeps this default,
+     * can use virtual time.
      */
     private static final EngineHooks NO_ENGINE = EngineHooks.withoutEngine(TimeSource.of(LeaseClock.system()),
             () -> false);
@@ -98,7 +98,7 @@ public final class WorkScope extends RevokedWorkStopTracker {
      * The lock or locks under which the application's code runs, possibly wrapped in a decorator. It is {@code null}
      * before that code starts and after it ends.
      */
-    private volatile @Nullable WorkGuard guard;
+    private volatile @Nullable LockProtectingWork guard;
     /**
      * How many things still need the lock, such as the application's publisher or a transaction that is rolling back.
      * The lock is released when the count drops to zero. Guarded by this object's monitor.
@@ -140,7 +140,7 @@ public final class WorkScope extends RevokedWorkStopTracker {
      * that acquires the lock finds this object there, and passes the lock to {@link #addGrant}.
      */
     public Context contextForAcquisition(Context caller) {
-        return CallContext.withAcquiringScope(caller, this);
+        return CallContext.withScopeOfUpcomingWork(caller, this);
     }
 
     /**
@@ -161,7 +161,7 @@ public final class WorkScope extends RevokedWorkStopTracker {
      *
      * @param nestedCall whether the request comes from code that is already running under a lock
      */
-    public void attachEngine(EngineHooks services, boolean nestedCall) {
+    public void setClockAndShutdownCheck(EngineHooks services, boolean nestedCall) {
         engine = services;
         nested = nestedCall;
         requestedWhileClosing = leaderTerm && isShutdownRejectingAcquisitions();
@@ -184,7 +184,7 @@ public final class WorkScope extends RevokedWorkStopTracker {
      * Returns whether the {@code ReactiveRedisLocks} was already closing when this {@code whileLeader} call requested
      * its lock. Always false for other calls.
      */
-    public boolean wasRequestedWhileClosing() {
+    public boolean wasLeadershipRequestedWhileClosing() {
         return requestedWhileClosing;
     }
 
@@ -226,13 +226,13 @@ public final class WorkScope extends RevokedWorkStopTracker {
      * Records that the application's code is starting under the acquired lock. The lock is then kept at least until
      * {@link #exitAndReleaseIfLast} is called.
      *
-     * <p>Check {@link WorkGuard#isAcquired()} afterwards, because a shutdown may have released the lock just before
-     * this call.
+     * <p>Check {@link LockProtectingWork#isAcquired()} afterwards, because a shutdown may have released the lock just
+     * before this call.
      *
      * @param release releases the lock; called once, on whichever thread reports that nothing runs under the lock any
      *     more
      */
-    public synchronized void begin(WorkGuard acquired, Runnable release) {
+    public synchronized void begin(LockProtectingWork acquired, Runnable release) {
         runningCount = 1;
         onEnd = release;
         guard = acquired;
@@ -281,7 +281,7 @@ public final class WorkScope extends RevokedWorkStopTracker {
     /**
      * Returns the lock that protects the work, or {@code null} before the work has begun and after all of it has ended.
      */
-    public @Nullable WorkGuard guard() {
+    public @Nullable LockProtectingWork protectingLock() {
         return guard;
     }
 
@@ -370,7 +370,7 @@ public final class WorkScope extends RevokedWorkStopTracker {
      * the lock has not begun or has already ended.
      */
     public Mono<Void> whenLockEnded() {
-        WorkGuard held = guard;
+        LockProtectingWork held = guard;
         return held == null ? Mono.empty() : held.lost().then();
     }
 
@@ -441,7 +441,7 @@ public final class WorkScope extends RevokedWorkStopTracker {
     public Flux<LockLostException> enclosingLockLosses() {
         Flux<LockLostException> losses = Flux.empty();
         for (WorkScope scope = outer; scope != null; scope = scope.outer) {
-            WorkGuard enclosing = scope.guard;
+            LockProtectingWork enclosing = scope.guard;
             if (enclosing != null) {
                 losses = losses.mergeWith(enclosing.lost().map(enclosing::createLossError));
             }

@@ -45,7 +45,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
     private @Nullable Subscription workSubscription;
     /** The caller's demand so far, which is passed on to the work once the work has been subscribed to. */
     private long requested;
-    private @Nullable WorkGuard lock;
+    private @Nullable LockProtectingWork lock;
     /**
      * Whether the work runs to its end although the caller has cancelled. The value does not change after the lock has
      * been acquired.
@@ -75,12 +75,12 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
         this.scope = new WorkScope(actual.currentContext());
     }
 
-    void start(Mono<L> acquisition, Function<L, WorkGuard> guardFactory) {
+    void start(Mono<L> acquisition, Function<L, LockProtectingWork> guardFactory) {
         actual.onSubscribe(this);
         acquisition.subscribe(new AcquiredLockSubscriber(guardFactory));
     }
 
-    private void startWork(L acquired, WorkGuard guard) {
+    private void startWork(L acquired, LockProtectingWork guard) {
         boolean wanted;
         synchronized (this) {
             lock = guard;
@@ -108,7 +108,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
         });
     }
 
-    private WorkGuard requireGuard() {
+    private LockProtectingWork requireGuard() {
         return Objects.requireNonNull(lock, "acquired");
     }
 
@@ -151,7 +151,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
 
     @Override
     public void cancel() {
-        WorkGuard held;
+        LockProtectingWork held;
         Subscription waiting;
         synchronized (this) {
             if (cancelled || signalled) {
@@ -259,7 +259,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
     }
 
     private void releaseAndSignalOutcome() {
-        WorkGuard held = requireGuard();
+        LockProtectingWork held = requireGuard();
         Mono<Boolean> release = held.release();
         (completedOn == Thread.currentThread() ? WorkEnd.ON_THIS_THREAD.followedBy(release) : release)
                 .subscribe(null, this::signalOutcomeOnce, () -> signalOutcomeOnce(held.errorIfLost()),
@@ -311,9 +311,9 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
     private final class AcquiredLockSubscriber implements CoreSubscriber<L> {
 
         private final Context context = scope.contextForAcquisition(actual.currentContext());
-        private final Function<L, WorkGuard> guardFactory;
+        private final Function<L, LockProtectingWork> guardFactory;
 
-        AcquiredLockSubscriber(Function<L, WorkGuard> guardFactory) {
+        AcquiredLockSubscriber(Function<L, LockProtectingWork> guardFactory) {
             this.guardFactory = guardFactory;
         }
 

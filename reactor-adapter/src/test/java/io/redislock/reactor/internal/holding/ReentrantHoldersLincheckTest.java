@@ -5,8 +5,8 @@ import static io.redislock.reactor.support.Interleavings.explore;
 import static io.redislock.reactor.support.Interleavings.inParallel;
 
 import io.redislock.reactor.internal.time.TimeSource;
+import io.redislock.reactor.internal.work.LockProtectingWork;
 import io.redislock.reactor.internal.work.SingleLockGuard;
-import io.redislock.reactor.internal.work.WorkGuard;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.reactor.support.Interleavings;
 import java.time.Duration;
@@ -23,7 +23,7 @@ import reactor.util.context.Context;
 @Tag("thorough")
 class ReentrantHoldersLincheckTest {
 
-    private static final WorkGuard LOCK = new SingleLockGuard(Interleavings.unusedLock());
+    private static final LockProtectingWork LOCK = new SingleLockGuard(Interleavings.unusedLock());
     private static final TimeSource STOPPED_TIME = new TimeSource() {
         @Override
         public Scheduler timerScheduler() {

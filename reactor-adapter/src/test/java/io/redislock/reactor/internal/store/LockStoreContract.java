@@ -7,7 +7,7 @@ import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.SharedKeyBatch;
-import io.redislock.internal.protocol.SharedKeyBatch.LeaseChange;
+import io.redislock.internal.protocol.SharedKeyBatch.ReleaseOrExtension;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.TakeReply;
 import io.redislock.testsupport.Await;
@@ -92,7 +92,8 @@ public abstract class LockStoreContract {
         OwnerToken holder = tokens.next();
         OwnerToken next = tokens.next();
         block(store().acquire(permit, holder, LONG, null, TIMEOUT));
-        LeaseChange release = new LeaseChange(SharedKeyBatch.LeaseChangeKind.RELEASE, holder.value(), Duration.ZERO);
+        ReleaseOrExtension release = new ReleaseOrExtension(SharedKeyBatch.ReleaseOrExtensionKind.RELEASE,
+                holder.value(), Duration.ZERO);
         SharedKeyBatch batch = new SharedKeyBatch(List.of(release, release), List.of(next, tokens.next()), LONG);
 
         assertThat(store().batches().runBatch(permit, batch, TIMEOUT).block().reply()).isEqualTo(

@@ -35,7 +35,7 @@ class ApplicationCodeLoopTimeBudgetTest {
             ApplicationCodeLoopTimeBudget.tryRunWithinBudget("inner", ApplicationCodeLoopTimeBudgetTest::useItUp);
 
             assertThat(ApplicationCodeLoopTimeBudget.tryRunWithinBudget("inner", NOTHING)).isTrue();
-            assertThat(ApplicationCodeLoopTimeBudget.ofCurrentThread(nextTurn::add).lockKeyOfRunningCode())
+            assertThat(ApplicationCodeLoopTimeBudget.getOrCreateForEventLoop(nextTurn::add).lockKeyOfRunningCode())
                     .isEqualTo("outer");
         }));
     }
@@ -49,7 +49,7 @@ class ApplicationCodeLoopTimeBudgetTest {
 
     private void onALoop(Runnable test) {
         assertThat(CompletableFuture.runAsync(() -> {
-            ApplicationCodeLoopTimeBudget.ofCurrentThread(nextTurn::add);
+            ApplicationCodeLoopTimeBudget.getOrCreateForEventLoop(nextTurn::add);
             test.run();
         }, task -> new Thread(task).start())).succeedsWithin(Await.PATIENCE);
     }

@@ -254,6 +254,6 @@ public final class ClusterConnections implements Connections {
             closed = true;
             refresh.stop();
             return Flux.fromIterable(connections.values());
-        }).flatMap(PrimaryConnection::close).then(nodes.close());
+        }).flatMap(PrimaryConnection::close).then(nodes.shutDownNodeClient());
     }
 }

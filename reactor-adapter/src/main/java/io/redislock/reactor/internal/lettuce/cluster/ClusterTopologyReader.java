@@ -99,8 +99,8 @@ final class ClusterTopologyReader {
      * @param mayConnectTo tests whether an address without a working connection may be sampled too. Such an address is
      *     queried on a temporary connection.
      */
-    Flux<TopologyView> queryViews(Map<String, StatefulRedisConnection<String, String>> open, Set<String> suspects,
-            Predicate<String> mayConnectTo) {
+    Flux<TopologyView> queryRandomSampleOfNodes(Map<String, StatefulRedisConnection<String, String>> open,
+            Set<String> suspects, Predicate<String> mayConnectTo) {
         Set<String> sources = new HashSet<>(suspects);
         sources.retainAll(open.keySet());
         sources.addAll(randomSample(open.keySet().stream()));
@@ -169,7 +169,7 @@ final class ClusterTopologyReader {
         return all.subList(0, Math.min(SAMPLE_SIZE, all.size()));
     }
 
-    Mono<Void> close() {
+    Mono<Void> shutDownNodeClient() {
         return Mono.fromFuture(client::shutdownAsync);
     }
 }

@@ -67,7 +67,7 @@ final class TopologyRefresher {
         suspectMasters.removeAll(mastersToQuery);
         SlotMap.ViewMerger refresh = slots.createMergerForRefresh();
         boolean includeUnconnected = includeUnconnectedNodes.getAndSet(false);
-        topologyReader.queryViews(workingConnections(), mastersToQuery,
+        topologyReader.queryRandomSampleOfNodes(workingConnections(), mastersToQuery,
                 address -> includeUnconnected && !isConnecting(address))
                 .filter(view -> !stopped)
                 .subscribe(view -> {

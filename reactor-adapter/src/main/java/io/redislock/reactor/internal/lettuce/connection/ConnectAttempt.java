@@ -118,7 +118,7 @@ public final class ConnectAttempt<T> {
 
     private void start() {
         sink.onDispose(TimeSource.SYSTEM.delay(TICK_PERIOD).repeat().index()
-                .subscribe(tick -> checkShutdownTimeoutAndBlockedLoops(tick.getT1() + 1)));
+                .subscribe(tick -> failOrStartExtraConnections(tick.getT1() + 1)));
         scheduleConnectCall();
     }
 
@@ -128,7 +128,7 @@ public final class ConnectAttempt<T> {
      *
      * <p>Time is measured in timer ticks, so that a pause of the process does not count against the limit.
      */
-    private void checkShutdownTimeoutAndBlockedLoops(long ticks) {
+    private void failOrStartExtraConnections(long ticks) {
         if (clientShutDown.getAsBoolean()) {
             failUnlessSettled(new RedisConnectionException(SHUT_DOWN_MESSAGE));
         } else if (TICK_PERIOD.multipliedBy(ticks).compareTo(timeout) > 0) {

@@ -271,7 +271,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
                 broken = session;
                 session = new SocketSession(broken.outbox());
             }
-            broken.end();
+            broken.signalEnded();
         }
     }
 
@@ -293,7 +293,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     private Mono<?> tryAnother(Mono<StatefulRedisConnection<String, String>> another) {
         if (isOver()) {
-            monitor.stopReconnecting();
+            monitor.cancelCurrentReconnectAttempts();
             return Mono.empty();
         }
         return another.doOnNext(this::replace);
@@ -348,7 +348,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
             AbruptClose.close(connection);
         }
         old.outbox().giveUp();
-        old.end();
+        old.signalEnded();
     }
 
     /** Another server has the keys of this one. What is unanswered goes there, and a later command connects again. */
@@ -434,10 +434,10 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
             boolean owesReplies; // an unanswered acquisition must not arrive after the process has ended
             synchronized (this) {
                 closed = true;
-                owesReplies = monitor.stopReconnecting() || outbox().inFlight() > 0;
+                owesReplies = monitor.cancelCurrentReconnectAttempts() || outbox().inFlight() > 0;
                 last = connection();
             }
-            session.end();
+            session.signalEnded();
             Tracking told = tracking;
             return Mono.when(endOfWatch, told == null ? Mono.empty() : told.fallback().close(),
                     last == null ? Mono.empty() : owesReplies ? AbruptClose.close(last)

@@ -86,7 +86,7 @@ public final class RedisEndpointConnector {
     Mono<StatefulRedisConnection<String, String>> tryLastReportedPrimary(String unusedKey) {
         Duration limit = connectTimeout.maxTimeout();
         return closeIfCancelled(() ->
-                requireWritable(Mono.defer(() -> Mono.justOrEmpty(sentinelRanking.lastReportedPrimary(limit)))
+                requireWritable(Mono.defer(() -> Mono.justOrEmpty(sentinelRanking.lastPrimaryUriWithTimeout(limit)))
                 .flatMap(this::openConnection), unusedKey, limit).onErrorComplete());
     }
 
@@ -117,7 +117,7 @@ public final class RedisEndpointConnector {
     }
 
     private Mono<StatefulRedisConnection<String, String>> openConnection(Duration limit) {
-        return sentinelRanking.queryAndRankSentinels(limit)
+        return sentinelRanking.queryEpochsAndSortSentinels(limit)
                 .flatMap(ranked -> openConnection(copyUriWithSentinelsAndTimeout(uri, ranked, limit)));
     }
 

@@ -51,7 +51,7 @@ final class SentinelRanking {
     }
 
     /** Queries the Sentinels and emits all of them, with the highest configuration epoch first. Never fails. */
-    Mono<List<RedisURI>> queryAndRankSentinels(Duration timeout) {
+    Mono<List<RedisURI>> queryEpochsAndSortSentinels(Duration timeout) {
         List<RedisURI> sentinels = uri.getSentinels();
         // Even a single Sentinel is queried, although there is nothing to rank. SentinelReplacedPrimaryDisconnector
         // needs the current configuration epoch, because it recognizes a failover by a rise of that number.
@@ -88,7 +88,7 @@ final class SentinelRanking {
      * there is no report, or if the report shows a failover in progress, because the Sentinel that leads a failover
      * still lists the old primary.
      */
-    Optional<RedisURI> lastReportedPrimary(Duration timeout) {
+    Optional<RedisURI> lastPrimaryUriWithTimeout(Duration timeout) {
         return newestReport.filter(master -> !master.getOrDefault("flags", "").contains("failover"))
                 .map(master -> RedisURI.builder(uri).withTimeout(timeout).withHost(master.getOrDefault("ip", ""))
                         .withPort(Integer.parseInt(master.getOrDefault("port", ""))).build());

@@ -3,7 +3,7 @@ package io.redislock.reactor.internal.lettuce.connection;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.api.StatefulConnection;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
-import io.redislock.reactor.internal.lettuce.connection.FailoverDetector.Decision;
+import io.redislock.reactor.internal.lettuce.connection.SentinelFailoverDisconnectPolicy.Decision;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.FailedFeatureRetryBackoff;
 import io.redislock.reactor.internal.time.PerSubjectThrottle;
@@ -25,8 +25,8 @@ import reactor.core.publisher.Mono;
  *
  * <p>The Sentinels are polled, because the ACL that the library documents does not allow subscribing to their events.
  * Each is polled over a connection that stays open, and replies with its <i>epoch</i>, a number that rises with each
- * failover. {@link FailoverDetector} interprets the replies. A Sentinel that does not answer is retried every few
- * seconds without limit, because it may later be the only one to report a failover.
+ * failover. {@link SentinelFailoverDisconnectPolicy} interprets the replies. A Sentinel that does not answer is retried
+ * every few seconds without limit, because it may later be the only one to report a failover.
  *
  * <p>Other processes acquire locks on the old primary until they notice the failover too, and the new primary never
  * learns of those locks. After leaving the old primary, this process therefore delays its acquisitions by
@@ -59,7 +59,7 @@ final class SentinelReplacedPrimaryDisconnector {
     private final RedisEndpointConnector endpoint;
     private final PrimaryConnection server;
     private final RemoteAddressTracker addresses;
-    private final FailoverDetector detector;
+    private final SentinelFailoverDisconnectPolicy detector;
     private final BooleanSupplier clientShutDown;
     /** The most recent connection to each Sentinel, by the Sentinel's index in the URI. */
     private final Map<Integer, SentinelConnection> connections = new ConcurrentHashMap<>();
@@ -69,7 +69,7 @@ final class SentinelReplacedPrimaryDisconnector {
         this.endpoint = endpoint;
         this.server = server;
         this.addresses = addresses;
-        this.detector = new FailoverDetector(endpoint.uri.getSentinels().size(),
+        this.detector = new SentinelFailoverDisconnectPolicy(endpoint.uri.getSentinels().size(),
                 endpoint.sentinelRanking.highestEpoch());
         this.clientShutDown = HiddenField.shutdownOf(endpoint.client);
     }
@@ -122,7 +122,7 @@ final class SentinelReplacedPrimaryDisconnector {
 
     private Mono<?> pollSentinel(int index, SentinelConnection sentinel) {
         return sentinel.queryPrimaryState().map(SentinelRanking::epochOf).flatMap(epoch -> {
-            Decision decision = detector.decideWhetherToQueryAddress(index, epoch, connectedPrimaryAddress(),
+            Decision decision = detector.evaluateSentinelEpoch(index, epoch, connectedPrimaryAddress(),
                     endpoint.sentinelRanking.highestEpoch());
             return decision == Decision.QUERY_ADDRESS
                     ? sentinel.queryPrimaryAddresses().doOnNext(primary -> disconnectIfPrimaryReplaced(epoch, primary))

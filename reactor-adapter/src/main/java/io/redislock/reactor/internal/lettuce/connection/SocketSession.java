@@ -80,7 +80,7 @@ public final class SocketSession implements Answer.Origin {
         return ended.asMono();
     }
 
-    void end() {
+    void signalEnded() {
         ended.tryEmitEmpty();
     }
 

@@ -148,7 +148,7 @@ final class StuckConnectionReconnector {
         attempts.update(delayInShortSteps(firstPause)
                 .concatWith(Mono.defer(() -> delayInShortSteps(randomAttemptInterval())).repeat())
                 .onBackpressureDrop()
-                .flatMap(tick -> connectAttempt.doOnError(this::onConnectFailed).onErrorComplete().then(),
+                .flatMap(tick -> connectAttempt.doOnError(this::recordConnectFailure).onErrorComplete().then(),
                         MAX_CONCURRENT_ATTEMPTS)
                 .subscribe());
     }
@@ -168,7 +168,7 @@ final class StuckConnectionReconnector {
                 ThreadLocalRandom.current().nextLong(MIN_ATTEMPT_INTERVAL.toMillis(), MAX_ATTEMPT_INTERVAL.toMillis()));
     }
 
-    private synchronized void onConnectFailed(Throwable cause) {
+    private synchronized void recordConnectFailure(Throwable cause) {
         if (reconnectTask == null) {
             return;
         }
@@ -186,11 +186,11 @@ final class StuckConnectionReconnector {
      */
     synchronized boolean markReachableAndStopReconnecting() {
         outages.onConnected();
-        return stopReconnecting();
+        return cancelCurrentReconnectAttempts();
     }
 
     /** Stops the attempts to open another connection. Returns false if none were being made. */
-    synchronized boolean stopReconnecting() {
+    synchronized boolean cancelCurrentReconnectAttempts() {
         Disposable ended = reconnectTask;
         reconnectTask = null;
         reconnectReason = null;

@@ -13,7 +13,8 @@
  *     notices of managed services.
  * <li>Sentinel: {@link SentinelRanking} chooses the Sentinel to believe when connecting.
  *     {@link SentinelReplacedPrimaryDisconnector} then polls each Sentinel over a {@link SentinelConnection}, and
- *     {@link FailoverDetector} decides when to leave the primary, whose address {@link RemoteAddressTracker} records.
+ *     {@link SentinelFailoverDisconnectPolicy} decides when to leave the primary, whose address
+ *     {@link RemoteAddressTracker} records.
  * <li>A restarted Spring connection factory: {@link OptionsMirroringClient} is the base of the library's own clients.
  *     The rest is in the parent package: {@code RedisClientSource}, {@code ClientSourceConnector},
  *     {@code DedicatedEventLoopClient} and {@code ClientSwitchingConnections}.

@@ -109,7 +109,7 @@ public final class EventLoopWatchdog {
     public void onProgress() {
         ApplicationCodeLoopTimeBudget loopBudget = budget;
         if (loopBudget != null && loopBudget.thread() == Thread.currentThread()) {
-            loopBudget.onProgress();
+            loopBudget.recordProgressForWatchdog();
         }
     }
 
@@ -126,7 +126,7 @@ public final class EventLoopWatchdog {
     private synchronized void scheduleTick() {
         if (!tickScheduled && trySubmitProbe()) {
             tickScheduled = true;
-            lastProgress = progressCount();
+            lastProgress = handledCommandAndReplyCount();
             TimeSource.SYSTEM.schedule(this::checkForBlockedLoop, TICK_PERIOD);
         }
     }
@@ -148,7 +148,7 @@ public final class EventLoopWatchdog {
     }
 
     private synchronized void onProbeRan() {
-        budget = ApplicationCodeLoopTimeBudget.ofCurrentThread(loop);
+        budget = ApplicationCodeLoopTimeBudget.getOrCreateForEventLoop(loop);
         probePending = false;
         stuckTicks = 0;
         if (blocked) {
@@ -162,7 +162,7 @@ public final class EventLoopWatchdog {
         boolean undecided;
         synchronized (this) {
             tickScheduled = false;
-            stuckTicks = probePending && progressCount() == lastProgress ? stuckTicks + 1 : 0;
+            stuckTicks = probePending && handledCommandAndReplyCount() == lastProgress ? stuckTicks + 1 : 0;
             newlyBlocked = !blocked && stuckTicks >= stuckTickThreshold();
             if (newlyBlocked) {
                 blocked = true;
@@ -181,7 +181,7 @@ public final class EventLoopWatchdog {
         }
     }
 
-    private int progressCount() {
+    private int handledCommandAndReplyCount() {
         ApplicationCodeLoopTimeBudget loopBudget = budget;
         return loopBudget == null ? 0 : loopBudget.progressCounter();
     }

@@ -115,7 +115,8 @@ final class DeliveryCheckedPubSubConnection extends RedisPubSubAdapter<String, S
                 .concatWith(furtherChecks.then(Mono.empty()))
                 .doOnError(this::fail)
                 .onErrorComplete();
-        return Flux.merge(sendQueuedCommands().then(Mono.empty()), working, failure.asMono().flatMap(Mono::error));
+        return Flux.merge(sendCommandsWithLimitedConcurrency().then(Mono.empty()), working,
+                failure.asMono().flatMap(Mono::error));
     }
 
     /**
@@ -170,7 +171,7 @@ final class DeliveryCheckedPubSubConnection extends RedisPubSubAdapter<String, S
      * Sends the queued commands, and limits how many are in flight. Lettuce rejects commands beyond its
      * {@code requestQueueSize}, and such a failure would end all subscriptions.
      */
-    private Flux<Void> sendQueuedCommands() {
+    private Flux<Void> sendCommandsWithLimitedConcurrency() {
         int inFlight = Math.max(1, Math.min(MAX_COMMANDS_IN_FLIGHT, connection.getOptions().getRequestQueueSize() / 2));
         // The queue needs no size limit, because each channel subscription has at most one command in it.
         return Flux.<Mono<Void>>create(queue -> commandQueue = queue::next)

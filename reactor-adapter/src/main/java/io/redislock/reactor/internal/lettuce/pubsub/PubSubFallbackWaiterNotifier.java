@@ -222,7 +222,7 @@ public final class PubSubFallbackWaiterNotifier {
      * Describes how waiters learn that a lock is free: by Pub/Sub or by polling. The text also says why client tracking
      * is unavailable and, when polling, why Pub/Sub is unavailable.
      */
-    public String describeMode() {
+    public String describePubSubOrPolling() {
         if (whyUntracked == null) {
             return "polling (still connecting)";
         }
@@ -232,7 +232,7 @@ public final class PubSubFallbackWaiterNotifier {
 
     private void logModeIfChanged(String mode) {
         if (!lastLoggedMode.getAndSet(mode).equals(mode)) {
-            LOG.info("Callers that wait for a lock rely on {}", describeMode());
+            LOG.info("Callers that wait for a lock rely on {}", describePubSubOrPolling());
         }
     }
 }

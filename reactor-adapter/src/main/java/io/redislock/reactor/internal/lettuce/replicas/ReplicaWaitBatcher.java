@@ -157,7 +157,7 @@ final class ReplicaWaitBatcher {
                 .flatMap(waitConnection ->
                         marked.then(waitConnection.deleteMarkerAndAwaitReplicas(marker, FIRST_WAIT_TIMEOUT))
                         .flatMap(count -> awaitRemainingReplicas(waitConnection, batch, count, SECOND_WAIT_TIMEOUT)))
-                .subscribe(count -> session.executeOnEventLoop(() -> completeBatch(batch, count)),
+                .subscribe(count -> session.executeOnEventLoop(() -> completeBatchAndStartNext(batch, count)),
                         failure -> retryBatchOrEndWaits(failure, failures, redirected));
     }
 
@@ -183,7 +183,7 @@ final class ReplicaWaitBatcher {
         return batch.stream().anyMatch(pendingWrites::contains);
     }
 
-    private void completeBatch(List<PendingWrite> batch, WaitResult count) {
+    private void completeBatchAndStartNext(List<PendingWrite> batch, WaitResult count) {
         List<PendingWrite> succeeded = count.hasEnoughReplicas()
                 ? batch.stream().filter(PendingWrite::tryRemove).toList() : List.of();
         boolean noReplica = count.required() == 0;

@@ -38,7 +38,7 @@ final class ReplicationInfoParser {
      * @throws StoreFailure if the INFO reply does not report the number of replicas
      */
     static int countReplicasAbleToAcknowledge(String info) {
-        int count = parseConnectedReplicas(info) - countMatches(SYNCING_REPLICA_LINE, info)
+        int count = parseConnectedReplicaCount(info) - countMatches(SYNCING_REPLICA_LINE, info)
                 - (canHaveMigrationLinks(info) ? countUnlistedReplicas(info) : 0);
         if (count < 0) {
             throw StoreFailure.outcomeUnknown("INFO replication does not report the number of replicas, which "
@@ -53,7 +53,7 @@ final class ReplicationInfoParser {
      * list.
      */
     static int countUnlistedReplicas(String info) {
-        return Math.max(0, parseConnectedReplicas(info) - countMatches(REPLICA_LINE, info));
+        return Math.max(0, parseConnectedReplicaCount(info) - countMatches(REPLICA_LINE, info));
     }
 
     /**
@@ -89,7 +89,7 @@ final class ReplicationInfoParser {
         return info.contains("\ncluster_enabled:1") && info.contains("\nmem_cluster_slot_migration_output_buffer:");
     }
 
-    private static int parseConnectedReplicas(String info) {
+    private static int parseConnectedReplicaCount(String info) {
         Matcher connected = CONNECTED_REPLICAS_LINE.matcher(info);
         return connected.find() ? Integer.parseInt(connected.group(1)) : -1;
     }

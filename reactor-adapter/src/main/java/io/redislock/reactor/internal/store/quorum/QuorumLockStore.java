@@ -58,7 +58,7 @@ public final class QuorumLockStore implements LockStore, InFlightLimiterProvider
     /** @param servers three or more, an odd number */
     public QuorumLockStore(List<LockStore> servers, TimeSource time) {
         this.time = time;
-        this.window = InFlightLimiter.combinedForAllServers(servers, time);
+        this.window = InFlightLimiter.createForBroadcastCommands(servers, time);
         this.quorum = new Quorum(servers.size());
         servers.forEach(server -> members.add(new QuorumMember(server, members, time)));
     }

@@ -69,7 +69,7 @@ public final class ContextAndCancellationBridge {
     public static Publisher<Object> proceedWithBridge(
             ProxyMethodInvocation invocation, Function<MethodInvocation, Publisher<Object>> rest) {
         if (!(invocation instanceof RepeatableInvocation repeatable
-                && repeatable.needsContextAndCancellationBridge())) {
+                && repeatable.chainContainsBridgeInterceptor())) {
             return rest.apply(invocation.invocableClone());
         }
         return Flux.deferContextual(context -> {

@@ -66,7 +66,7 @@ public final class RepeatableInvocation extends ReflectiveMethodInvocation {
         return replacementJoinpoint == null ? super.invokeJoinpoint() : replacementJoinpoint.invoke(this);
     }
 
-    boolean needsContextAndCancellationBridge() {
+    boolean chainContainsBridgeInterceptor() {
         return interceptorsAndDynamicMethodMatchers.contains(ContextAndCancellationBridge.INNER_INTERCEPTOR);
     }
 

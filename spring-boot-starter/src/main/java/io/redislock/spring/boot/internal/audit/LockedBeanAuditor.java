@@ -138,7 +138,7 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
         }
         String remedy = "Add @Lazy where the bean is injected, or move the method to another bean.";
         for (LockedAnnotationDeclaration lock : LockedAnnotationDeclaration.findAllIn(type).values()) {
-            UnproxiedCallbackTriggerAnnotation.findAllFor(lock.annotatedMethod(), type, beans).forEach(invoker -> {
+            UnproxiedJobOrListenerAnnotation.findAllFor(lock.annotatedMethod(), type, beans).forEach(invoker -> {
                 String cause = "the bean is in a circular reference, so " + invoker.annotation()
                         + (invoker.certainToCall() ? " would" : " may") + " call it without its proxy";
                 if (invoker.certainToCall()) {

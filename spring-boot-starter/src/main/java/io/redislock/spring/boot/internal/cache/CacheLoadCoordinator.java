@@ -53,7 +53,7 @@ public final class CacheLoadCoordinator {
     <T> CompletableFuture<T> retrieveWithSingleFlight(CacheEntryReference entry,
             Supplier<CompletableFuture<T>> loader) {
         LocksAndOptions resolved = resolveLocks();
-        if (resolved == null || CacheEntryLoad.isRunningOnThisThread(entry)) {
+        if (resolved == null || PerCallerCacheEntryLoad.isRunningOnThisThread(entry)) {
             return entry.cache().retrieve(entry.key(), loader);
         }
         return new SingleFlightCacheCall<>(resolved.locks, resolved.options, loadingCalls, entry, loader)

@@ -46,7 +46,7 @@ final class SingleFlightCacheCall<T> {
     private final LockOptions options;
     private final Map<String, SingleFlightCacheCall<?>> loadingCalls;
     private final CacheEntryReference entry;
-    private final CacheEntryLoad<T> load;
+    private final PerCallerCacheEntryLoad<T> load;
     private final long startNanos = System.nanoTime();
     private final Sinks.Empty<Outcome<T>> evictionSignal = Sinks.empty();
 
@@ -67,7 +67,7 @@ final class SingleFlightCacheCall<T> {
         this.options = options;
         this.loadingCalls = loadingCalls;
         this.entry = entry;
-        this.load = new CacheEntryLoad<>(entry, loader);
+        this.load = new PerCallerCacheEntryLoad<>(entry, loader);
     }
 
     /**
@@ -101,7 +101,7 @@ final class SingleFlightCacheCall<T> {
         // with the lock.
         return Mono.defer(() -> locks.singleFlight(entry.lockKey(), waitOptions, lookup, this::loadUnderLock))
                 .contextWrite(ExpectedLockDeletionMarker::mark)
-                .map(this::resultFromFlightOutcome)
+                .map(this::useOutcomeOrLoadAlone)
                 .onErrorComplete(LockLostException.class)
                 .onErrorReturn(load.result())
                 .defaultIfEmpty(Mono.defer(() -> rejoinOrLoadAlone(flightNumber)))
@@ -131,7 +131,7 @@ final class SingleFlightCacheCall<T> {
         return evictionSignal.asMono().or(loaded).doFinally(end -> loadingCalls.remove(entry.lockKey(), this));
     }
 
-    private Mono<T> resultFromFlightOutcome(Outcome<T> outcome) {
+    private Mono<T> useOutcomeOrLoadAlone(Outcome<T> outcome) {
         if (outcome.caller == this) {
             return Mono.just(outcome.signal).dematerialize();
         }

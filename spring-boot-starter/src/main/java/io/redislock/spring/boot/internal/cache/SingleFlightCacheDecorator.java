@@ -108,7 +108,7 @@ final class SingleFlightCacheDecorator extends TransactionAwareCacheDecorator {
     }
 
     private String entryName(Object key) {
-        return plainRedisCache != null ? plainRedisCache.entryName(key)
+        return plainRedisCache != null ? plainRedisCache.toRedisKey(key)
                 : getName() + "::" + ObjectUtils.nullSafeToString(key);
     }
 }

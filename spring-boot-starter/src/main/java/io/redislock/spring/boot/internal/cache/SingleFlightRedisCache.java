@@ -24,11 +24,11 @@ final class SingleFlightRedisCache extends RedisCache {
         super(cache.getName(), cache.getNativeCache(), cache.getCacheConfiguration());
         this.cache = cache;
         this.loads = loads;
-        this.updater = new LoadInvalidatingCacheUpdater(cache, loads, this::entryName);
+        this.updater = new LoadInvalidatingCacheUpdater(cache, loads, this::toRedisKey);
         this.onUnfixedKey = onUnfixedKey;
     }
 
-    String entryName(Object key) {
+    String toRedisKey(Object key) {
         return createCacheKey(key);
     }
 

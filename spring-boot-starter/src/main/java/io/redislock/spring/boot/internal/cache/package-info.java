@@ -5,7 +5,7 @@
  * <p><b>Loading.</b> {@link SingleFlightCachePostProcessor} proxies each {@code CacheManager}, and
  * {@link SingleFlightCacheSelector} wraps the chosen caches. Each retrieval with a loader becomes a
  * {@link SingleFlightCacheCall}. The calls that miss the same entry join one flight of {@code singleFlight}, in which
- * one of them runs its {@link CacheEntryLoad}, the real cache's own {@code retrieve}, under the entry's lock.
+ * one of them runs its {@link PerCallerCacheEntryLoad}, the real cache's own {@code retrieve}, under the entry's lock.
  *
  * <p><b>Evictions.</b> {@link LoadInvalidatingCacheUpdater} reports each eviction to the coordinator, which has the
  * entry's lock deleted. A load whose lock is intact is therefore still current. The deletion is requested as a

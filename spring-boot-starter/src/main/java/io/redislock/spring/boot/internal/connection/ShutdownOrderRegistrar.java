@@ -94,7 +94,7 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         // factory, possibly ahead of these beans.
         return graph.lifecycleBeansByDescendingPhase().stream().filter(bean -> graph.lifecyclePhase(bean) == phase)
                 .takeWhile(bean -> !isLocksBean(bean))
-                .filter(bean -> canSafelyStopBeforeLocks(graph, bean, lockUsers)).toList();
+                .filter(bean -> isLockCallerUnneededByWork(graph, bean, lockUsers)).toList();
     }
 
     /**
@@ -104,7 +104,7 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
      * @param lockUsers the {@code ReactiveRedisLocks} bean and the beans with {@code @Locked} methods. The result is
      *     false for each of them.
      */
-    private boolean canSafelyStopBeforeLocks(BeanDependencyGraph graph, String bean, List<String> lockUsers) {
+    private boolean isLockCallerUnneededByWork(BeanDependencyGraph graph, String bean, List<String> lockUsers) {
         Set<String> otherUsers = graph.withTransitiveDependents(lockUsers, other -> !other.equals(bean));
         return !lockUsers.contains(bean)
                 && !Collections.disjoint(otherUsers, List.of(beans.getDependenciesForBean(bean)))

@@ -213,7 +213,8 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
         return Mono.deferContextual(context -> {
             WorkScope work = CallContext.of(context).acquiringScope();
             if (work != null) {
-                work.attachEngine(EngineHooks.withoutEngine(TimeSource.SYSTEM, () -> !connection.isRunning()), false);
+                work.setClockAndShutdownCheck(EngineHooks.withoutEngine(TimeSource.SYSTEM,
+                        () -> !connection.isRunning()), false);
             }
             String closed = connection.isRunning() ? "" : ", and " + Unavailable.CLOSED;
             LockUnavailableException failure = new LockUnavailableException(key,

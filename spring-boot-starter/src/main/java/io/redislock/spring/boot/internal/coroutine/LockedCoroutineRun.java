@@ -52,14 +52,14 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
                 // hide() turns off a Reactor shortcut in which then() would throw a fatal error, such as a
                 // LinkageError, instead of passing it to onError.
                 .onErrorResume(failure -> coroutines.awaitAllEnded().then(Mono.error(failure).hide()))
-                .doOnTerminate(this::detachAndSignalEnd)
+                .doOnTerminate(this::unlinkTrackerAndSignalEnd)
                 // hide() keeps doOnTerminate from using its variant for a ConditionalSubscriber, which would throw a
                 // fatal error, such as a LinkageError, instead of passing it to onError.
                 .hide()
                 .doFinally(signal -> {
                     if (signal == SignalType.CANCEL) {
                         awaitReleaseOrLoss().then(coroutines.awaitAllEnded())
-                                .subscribe(null, null, this::detachAndSignalEnd);
+                                .subscribe(null, null, this::unlinkTrackerAndSignalEnd);
                     }
                 });
     }
@@ -95,8 +95,8 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
         return this;
     }
 
-    private void detachAndSignalEnd() {
-        coroutines.detachFromEnclosing();
+    private void unlinkTrackerAndSignalEnd() {
+        coroutines.clearReferenceToEnclosingTracker();
         endSignal.tryEmitEmpty();
     }
 

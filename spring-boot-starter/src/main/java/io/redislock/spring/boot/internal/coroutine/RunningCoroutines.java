@@ -46,7 +46,7 @@ public final class RunningCoroutines {
      * transaction that this object tracks has ended. A Reactor context may keep this object alive for longer, and the
      * link would then keep all outer trackers from being garbage collected.
      */
-    public void detachFromEnclosing() {
+    public void clearReferenceToEnclosingTracker() {
         enclosing = null;
     }
 

@@ -80,7 +80,8 @@ final class LazyLocksBeanLookup {
      */
     <T> Mono<T> deferUntilBeanAvailable(Mono<T> call) {
         return startupThread == null ? call
-                : Mono.defer(() -> canLookUpOnCurrentThread() ? call : awaitBackgroundLookup().flatMap(locks -> call));
+                : Mono.defer(() -> canLookUpOnCurrentThread() ? call
+                        : lookUpAsynchronouslyWithTimeout().flatMap(locks -> call));
     }
 
     /**
@@ -89,7 +90,7 @@ final class LazyLocksBeanLookup {
      */
     <T> Flux<T> deferUntilBeanAvailable(Flux<T> call) {
         return startupThread == null ? call : Flux.defer(() -> canLookUpOnCurrentThread() ? call
-                : awaitBackgroundLookup().flatMapMany(locks -> call));
+                : lookUpAsynchronouslyWithTimeout().flatMapMany(locks -> call));
     }
 
     private boolean canLookUpOnCurrentThread() {
@@ -97,7 +98,7 @@ final class LazyLocksBeanLookup {
         return cachedLocks != null || starter == null || starter == Thread.currentThread();
     }
 
-    private Mono<ReactiveRedisLocks> awaitBackgroundLookup() {
+    private Mono<ReactiveRedisLocks> lookUpAsynchronouslyWithTimeout() {
         return backgroundLookup.timeout(MAX_WAIT, Mono.error(() -> new LocksNotStartedException(
                 "A @Locked method was called during the startup, and the ReactiveRedisLocks bean could not be created "
                         + "within " + MAX_WAIT.toSeconds() + " seconds.",

@@ -39,7 +39,7 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
     public List<Object> getInterceptorsAndDynamicInterceptionAdvice(
             Advised proxy, Method method, @Nullable Class<?> targetClass) {
         List<Object> advice = new ArrayList<>(delegate.getInterceptorsAndDynamicInterceptionAdvice(
-                TransactionAdvisors.withLockHoldingInterceptor(proxy), method, targetClass));
+                TransactionAdvisors.copyWithLockHoldingInterceptor(proxy), method, targetClass));
         int lockIndex = indexOfLockPlaceholder(advice);
         if (lockIndex < 0) {
             return advice;
@@ -47,7 +47,7 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
         Class<?> type = targetClass == null ? method.getDeclaringClass() : targetClass;
         LockedMethod locked = ((LockPlaceholderInterceptor) advice.get(lockIndex)).lockedMethodFor(method, type);
         advice.replaceAll(next -> next instanceof LockHoldingTransactionInterceptor transaction
-                ? transaction.withBlockingTransactionCallback(locked::warnOfBlockingTransaction) : next);
+                ? transaction.copyThatReportsBlockingTransactions(locked::warnOfBlockingTransaction) : next);
         // If the transaction directly precedes the lock, the two are swapped, so that the lock encloses the
         // transaction. The lock never moves past other advice, because authorization or a retry may rely on being
         // outside the lock.

@@ -75,7 +75,7 @@ record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutin
      * Returns the locked {@code Flow} for a function that returns a flow and does not suspend. The return type is
      * {@code Object} because the calling class, {@link LockedMethod}, must load without Kotlin on the class path.
      */
-    Object invokeFlowFunction() {
+    Object createFlowThatAcquiresLock() {
         return FlowFluxConverter.restoreNulls((collector, done) ->
                 CoroutineScopeKt.<Unit>coroutineScope((scope, next) -> {
             LockedCoroutineRun call = new LockedCoroutineRun(scope.getCoroutineContext());

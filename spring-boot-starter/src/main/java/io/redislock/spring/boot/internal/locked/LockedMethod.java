@@ -230,7 +230,7 @@ final class LockedMethod implements MethodInterceptor {
         }
         LockedCoroutineInvocation coroutine = new LockedCoroutineInvocation(invocation, work -> many(invocation, work));
         if (type != null && type.isFlow()) {
-            return suspending ? coroutine.invokeSuspendingFlowFunction() : coroutine.invokeFlowFunction();
+            return suspending ? coroutine.invokeSuspendingFlowFunction() : coroutine.createFlowThatAcquiresLock();
         }
         return coroutine.invokeSuspendingFunction(adapter != null && adapter.isMultiValue());
     }

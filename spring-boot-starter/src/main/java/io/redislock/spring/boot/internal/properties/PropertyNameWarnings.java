@@ -76,7 +76,7 @@ public final class PropertyNameWarnings {
 
     private Stream<String> describeMisplacedProperties(IterableConfigurationPropertySource names) {
         return names.stream().filter(name -> !PREFIX.isAncestorOf(name)).map(PropertyNameWarnings::withoutIndex)
-                .flatMap(name -> suggestCorrectName(name).stream().map(remedy ->
+                .flatMap(name -> createHintForWrongPrefix(name).stream().map(remedy ->
                         "The property " + WireText.shown(name.toString()) + " does not configure locks. " + remedy));
     }
 
@@ -88,7 +88,7 @@ public final class PropertyNameWarnings {
      * given only if the rest of the name, here {@code expiry}, is also a property of this library. Actuator properties
      * are an exception: an invalid name such as {@code management.redislock.foo} gets a hint whatever its ending.
      */
-    private Optional<String> suggestCorrectName(ConfigurationPropertyName name) {
+    private Optional<String> createHintForWrongPrefix(ConfigurationPropertyName name) {
         Matcher similar = SIMILAR_PREFIX.matcher(toLowerCaseAlphanumeric(name));
         if (!similar.matches() || ACTUATOR_PROPERTIES.matcher(similar.group()).matches()) {
             return Optional.empty();

@@ -94,7 +94,7 @@ final class CancellableTransactionBody {
      * refers to the tracker of the surrounding locked call or transaction. This method clears that reference, because a
      * Reactor context may keep the inner tracker alive for longer.
      */
-    void detachFromEnclosingCoroutineTracker() {
-        coroutines.detachFromEnclosing();
+    void clearReferenceToEnclosingTracker() {
+        coroutines.clearReferenceToEnclosingTracker();
     }
 }

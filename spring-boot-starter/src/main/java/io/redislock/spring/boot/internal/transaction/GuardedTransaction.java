@@ -64,7 +64,7 @@ import reactor.util.context.ContextView;
  *     cancelled children to end. Otherwise they could send an SQL statement after the rollback, and the database would
  *     auto-commit that statement.
  * <li>Spring gets the body's own outcome or, after a cancel, a {@link MethodCancelledError}. See
- *     {@link #watchEndOrForceRollback}.
+ *     {@link #watchCompletionOrFailIfCancelled}.
  * <li>Spring commits or rolls back. Then {@link #cleanUpAndAllowLockRelease} lets the lock be released.
  * </ol>
  *
@@ -211,7 +211,7 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
 
     private void cleanUpAndAllowLockRelease() {
         deadline.stopTimer();
-        body.detachFromEnclosingCoroutineTracker();
+        body.clearReferenceToEnclosingTracker();
         if (parent != null) {
             parent.children.remove(this);
         }
@@ -262,7 +262,7 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
         Mono<Object> outcome = awaitBodyStopped()
                 .then(awaitCancelledNestedCalls())
                 .then(Mono.defer(() -> joined ? finishJoinedCallFailingIfCancelled(actual)
-                        : watchEndOrForceRollback(context, actual)));
+                        : watchCompletionOrFailIfCancelled(context, actual)));
         return body.runUntilCancelled(method)
                 .onErrorResume(failure -> {
                     bodyFailure = failure;
@@ -310,7 +310,7 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
      * transaction. Normally the {@code Mono} is empty, so the method's own result decides between commit and rollback.
      * After a cancel, the {@code Mono} fails, so that Spring rolls back.
      */
-    private Mono<Object> watchEndOrForceRollback(ContextView context, boolean actual) {
+    private Mono<Object> watchCompletionOrFailIfCancelled(ContextView context, boolean actual) {
         phase = Phase.UNCANCELLABLE;
         Set<TransactionSynchronization> synchronizations = findSynchronizations(context);
         if (synchronizations == null) {
@@ -321,7 +321,7 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
         if (body.isCancelled()) {
             // A cancelled method must not be committed, whatever its rollback rules say.
             synchronizations.add(new CancelledMethodCommitVeto());
-            return forceRollback(context, actual);
+            return emitErrorToTriggerRollback(context, actual);
         }
         // Add the "deadline" object as a transaction listener, so that it can time the commit or rollback that follows.
         // The lock stops waiting for a slow rollback, but a slow commit only causes a warning.
@@ -331,14 +331,14 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
         return Mono.empty();
     }
 
-    private Mono<Object> forceRollback(ContextView context, boolean actual) {
+    private Mono<Object> emitErrorToTriggerRollback(ContextView context, boolean actual) {
         if (actual) {
             deadline.startRollbackTimer();
         }
         // Pause before the rollback if the cancelled method may still be sending a write. Skip the pause if a suspended
         // outer transaction is about to continue. That transaction needs its connection at once, and Spring restores
         // the connection only after this rollback.
-        boolean delayed = mayStillWrite(context) && !willCallerTransactionResume();
+        boolean delayed = mayCancelledMethodStillWrite(context) && !willCallerTransactionResume();
         Mono<Void> delay = delayed ? time.delayThenLeaveTimerThread(ROLLBACK_DELAY).then() : Mono.empty();
         return delay.then(Mono.error(new MethodCancelledError()));
     }
@@ -347,7 +347,7 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
      * Returns whether another thread may still be about to send a write for the cancelled method. That is possible if
      * the method had not finished and its transaction is not read-only.
      */
-    private boolean mayStillWrite(ContextView context) {
+    private boolean mayCancelledMethodStillWrite(ContextView context) {
         return body.isUnfinished() && !context.get(TransactionContext.class).isCurrentTransactionReadOnly();
     }
 

@@ -36,7 +36,7 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
      * Returns a copy of this interceptor that runs the callback whenever a reactive method is called in a blocking
      * transaction, which is one that is bound to a thread, as with JDBC or JPA.
      */
-    public LockHoldingTransactionInterceptor withBlockingTransactionCallback(Runnable report) {
+    public LockHoldingTransactionInterceptor copyThatReportsBlockingTransactions(Runnable report) {
         return new LockHoldingTransactionInterceptor(delegate, report);
     }
 

@@ -34,16 +34,16 @@ public final class TransactionAdvisors {
      * {@link LockHoldingTransactionInterceptor}. The wrapping must happen before Spring builds the interceptor chain.
      * In the chain, Spring hides an advice inside an internal object if its pointcut depends on the arguments.
      */
-    public static Advised withLockHoldingInterceptor(Advised proxy) {
+    public static Advised copyWithLockHoldingInterceptor(Advised proxy) {
         AdvisedSupport copy = new AdvisedSupport();
         copy.setTargetSource(proxy.getTargetSource());
         copy.setPreFiltered(proxy.isPreFiltered());
-        copy.addAdvisors(Arrays.stream(proxy.getAdvisors()).map(TransactionAdvisors::withLockHoldingInterceptor)
+        copy.addAdvisors(Arrays.stream(proxy.getAdvisors()).map(TransactionAdvisors::copyWithLockHoldingInterceptor)
                 .toList());
         return copy;
     }
 
-    private static Advisor withLockHoldingInterceptor(Advisor advisor) {
+    private static Advisor copyWithLockHoldingInterceptor(Advisor advisor) {
         if (!isTransactionAdvisor(advisor)) {
             return advisor;
         }

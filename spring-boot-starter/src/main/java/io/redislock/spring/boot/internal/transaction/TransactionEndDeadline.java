@@ -2,7 +2,7 @@ package io.redislock.spring.boot.internal.transaction;
 
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
-import io.redislock.reactor.internal.work.WorkGuard;
+import io.redislock.reactor.internal.work.LockProtectingWork;
 import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.Objects;
@@ -36,7 +36,7 @@ final class TransactionEndDeadline implements TransactionSynchronization {
     private final Runnable abandon;
 
     TransactionEndDeadline(Method method, WorkScope scope, Runnable abandon) {
-        WorkGuard lock = scope.guard();
+        LockProtectingWork lock = scope.protectingLock();
         this.method = method;
         this.key = lock == null ? "" : lock.key();
         this.expiry = scope.expiryOptionOfLastLock();

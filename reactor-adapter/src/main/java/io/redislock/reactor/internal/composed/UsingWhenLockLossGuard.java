@@ -2,7 +2,7 @@ package io.redislock.reactor.internal.composed;
 
 import io.redislock.LockLoss;
 import io.redislock.reactor.RedisLock;
-import io.redislock.reactor.internal.work.WorkGuard;
+import io.redislock.reactor.internal.work.LockProtectingWork;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -14,7 +14,7 @@ import reactor.core.publisher.Mono;
  * to all locks that the call held when the work began, as recorded by its {@link UsingWhenLockTracker}. Releasing a
  * lock does not count as losing it, so the work may release some of the locks early.
  */
-final class UsingWhenHeldLocksGuard implements WorkGuard {
+final class UsingWhenLockLossGuard implements LockProtectingWork {
 
     private final RedisLock emittedLock;
     private final List<RedisLock> otherLocks;
@@ -29,7 +29,7 @@ final class UsingWhenHeldLocksGuard implements WorkGuard {
      * @param emittedLock the lock that the {@code Mono} has emitted, which may be the application's own wrapper object
      * @param otherLocks all other locks that the {@code Mono} has acquired, including any lock inside such a wrapper
      */
-    UsingWhenHeldLocksGuard(RedisLock emittedLock, List<RedisLock> otherLocks, boolean finishOnCancel,
+    UsingWhenLockLossGuard(RedisLock emittedLock, List<RedisLock> otherLocks, boolean finishOnCancel,
             UsingWhenLockTracker locksToRelease) {
         this.emittedLock = emittedLock;
         this.otherLocks = otherLocks;

@@ -11,7 +11,7 @@ import org.jspecify.annotations.Nullable;
  * <p>The endpoint cannot look that time up afterwards. This process may already have forgotten the lock, and
  * {@code revoke} does not wait for Redis to be updated.
  */
-public final class TimeUntilFreeResultSlot {
+public final class TimeUntilFreeAfterRevoke {
 
     private volatile @Nullable Duration timeUntilFree;
 

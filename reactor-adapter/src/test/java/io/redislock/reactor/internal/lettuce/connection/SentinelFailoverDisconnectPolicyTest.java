@@ -2,7 +2,7 @@ package io.redislock.reactor.internal.lettuce.connection;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.redislock.reactor.internal.lettuce.connection.FailoverDetector.Decision;
+import io.redislock.reactor.internal.lettuce.connection.SentinelFailoverDisconnectPolicy.Decision;
 import java.net.InetSocketAddress;
 import java.net.SocketAddress;
 import java.util.List;
@@ -10,21 +10,21 @@ import java.util.Random;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-class FailoverDetectorTest {
+class SentinelFailoverDisconnectPolicyTest {
 
     private static final SocketAddress A = InetSocketAddress.createUnresolved("a", 6379);
     private static final SocketAddress B = InetSocketAddress.createUnresolved("b", 6379);
     private static final SocketAddress C = InetSocketAddress.createUnresolved("c", 6379);
 
-    private FailoverDetector detector = new FailoverDetector(3, 5);
+    private SentinelFailoverDisconnectPolicy detector = new SentinelFailoverDisconnectPolicy(3, 5);
     private SocketAddress inUse = A;
 
     @Test
     void onlyAHigherEpochCausesAQueryForTheAddress() {
-        assertThat(detector.decideWhetherToQueryAddress(0, 4, A, 5)).isEqualTo(Decision.STAY);
-        assertThat(detector.decideWhetherToQueryAddress(1, 5, A, 5)).isEqualTo(Decision.STAY);
-        assertThat(detector.decideWhetherToQueryAddress(2, 6, A, 5)).isEqualTo(Decision.QUERY_ADDRESS);
-        assertThat(detector.decideWhetherToQueryAddress(2, 6, A, 5)).as("until it is answered")
+        assertThat(detector.evaluateSentinelEpoch(0, 4, A, 5)).isEqualTo(Decision.STAY);
+        assertThat(detector.evaluateSentinelEpoch(1, 5, A, 5)).isEqualTo(Decision.STAY);
+        assertThat(detector.evaluateSentinelEpoch(2, 6, A, 5)).isEqualTo(Decision.QUERY_ADDRESS);
+        assertThat(detector.evaluateSentinelEpoch(2, 6, A, 5)).as("until it is answered")
                 .isEqualTo(Decision.QUERY_ADDRESS);
     }
 
@@ -33,7 +33,7 @@ class FailoverDetectorTest {
         inUse = B;
 
         assertThat(poll(0, 6, B)).isEqualTo(Decision.STAY);
-        assertThat(detector.decideWhetherToQueryAddress(1, 6, B, 5)).isEqualTo(Decision.STAY);
+        assertThat(detector.evaluateSentinelEpoch(1, 6, B, 5)).isEqualTo(Decision.STAY);
     }
 
     @Test
@@ -58,12 +58,12 @@ class FailoverDetectorTest {
     void aConnectionThatWentByALaterEpochMayReturn() {
         poll(0, 6, B);
 
-        assertThat(detector.decideWhetherToQueryAddress(0, 6, A, 7)).isEqualTo(Decision.STAY);
+        assertThat(detector.evaluateSentinelEpoch(0, 6, A, 7)).isEqualTo(Decision.STAY);
     }
 
     @Test
     void anAddressThatALaterFailoverHasOvertakenIsIgnored() {
-        detector.decideWhetherToQueryAddress(0, 6, A, 5);
+        detector.evaluateSentinelEpoch(0, 6, A, 5);
         poll(1, 7, C);
 
         assertThat(detector.decideWhetherToDisconnect(6, List.of(A), A)).isEqualTo(Decision.STAY);
@@ -72,7 +72,7 @@ class FailoverDetectorTest {
 
     @Test
     void withoutAKnownEpochTheFirstReportIsNoFailover() {
-        detector = new FailoverDetector(3, -1);
+        detector = new SentinelFailoverDisconnectPolicy(3, -1);
 
         assertThat(poll(0, 9, B)).isEqualTo(Decision.STAY);
         assertThat(poll(0, 10, B)).isEqualTo(Decision.DISCONNECT);
@@ -95,7 +95,7 @@ class FailoverDetectorTest {
             List<SocketAddress> primaryByEpoch = random.ints(101, 0, 3).mapToObj(List.of(A, B, C)::get).toList();
             int[] epochs = new int[3];
             int highest = 0;
-            detector = new FailoverDetector(epochs.length, 0);
+            detector = new SentinelFailoverDisconnectPolicy(epochs.length, 0);
             inUse = primaryByEpoch.get(0);
             for (int round = 0; round < 100; round++) {
                 int sentinel = random.nextInt(epochs.length);
@@ -112,7 +112,7 @@ class FailoverDetectorTest {
     }
 
     private Decision poll(int sentinel, long epoch, SocketAddress primary) {
-        Decision decision = detector.decideWhetherToQueryAddress(sentinel, epoch, inUse, 0);
+        Decision decision = detector.evaluateSentinelEpoch(sentinel, epoch, inUse, 0);
         return decision == Decision.QUERY_ADDRESS ? detector.decideWhetherToDisconnect(epoch, List.of(primary), inUse)
                 : decision;
     }

@@ -24,7 +24,7 @@ import org.jspecify.annotations.Nullable;
  *     proxy, where the new primary appears to have the old primary's address.
  * </ul>
  */
-final class FailoverDetector {
+final class SentinelFailoverDisconnectPolicy {
 
     enum Decision {
         STAY,
@@ -68,7 +68,7 @@ final class FailoverDetector {
      * @param epoch the Sentinels' configuration epoch (a number that rises with each failover) when the first
      *     connection was opened; negative if unknown
      */
-    FailoverDetector(int sentinelCount, long epoch) {
+    SentinelFailoverDisconnectPolicy(int sentinelCount, long epoch) {
         this.sentinelCount = sentinelCount;
         this.epoch = epoch;
     }
@@ -80,7 +80,7 @@ final class FailoverDetector {
      * @param addressInUse the address to which the connection leads; {@code null} while the connection is down
      * @param epochAtConnect the highest epoch that the Sentinels reported during the last attempt to connect
      */
-    synchronized Decision decideWhetherToQueryAddress(int sentinel, long reportedEpoch,
+    synchronized Decision evaluateSentinelEpoch(int sentinel, long reportedEpoch,
             @Nullable SocketAddress addressInUse, long epochAtConnect) {
         epochBySentinel.put(sentinel, reportedEpoch);
         if (addressInUse != null) {

@@ -25,7 +25,7 @@ import reactor.core.publisher.Signal;
  * extend the lock, which fails if the lock was deleted. If the extension fails for another reason, such as a timeout,
  * the value is stored.
  */
-final class CacheEntryLoad<T> {
+final class PerCallerCacheEntryLoad<T> {
 
     /**
      * The name of the cache entry that the current thread is loading. A cached method may call another cached method
@@ -41,7 +41,7 @@ final class CacheEntryLoad<T> {
     private volatile boolean begun;
     private volatile boolean outdated;
 
-    CacheEntryLoad(CacheEntryReference entry, Supplier<CompletableFuture<T>> loader) {
+    PerCallerCacheEntryLoad(CacheEntryReference entry, Supplier<CompletableFuture<T>> loader) {
         this.entry = entry;
         this.loader = loader;
         this.result = Mono.fromFuture(this::retrieveThroughCache, true).materialize()

@@ -12,7 +12,7 @@ import reactor.core.publisher.Mono;
  * <p>{@link WorkScope} and {@link WorkSubscriber} use this interface instead of {@code RedisLock} to avoid a dependency
  * cycle. Methods without a comment mean the same as in {@code RedisLock}.
  */
-public interface WorkGuard {
+public interface LockProtectingWork {
 
     /** Returns the {@code RedisLock} that is passed to the work. */
     Object handle();

@@ -25,7 +25,7 @@ import org.springframework.scheduling.annotation.Scheduled;
  * @param certainToCall whether Spring is sure to call the method. False if the library does not know the annotation, or
  *     if the configuration may turn the calls off.
  */
-record UnproxiedCallbackTriggerAnnotation(String annotation, boolean certainToCall) {
+record UnproxiedJobOrListenerAnnotation(String annotation, boolean certainToCall) {
 
     /**
      * Maps the class name of each known job or listener annotation, such as {@code @KafkaListener}, to its Spring Boot
@@ -39,7 +39,7 @@ record UnproxiedCallbackTriggerAnnotation(String annotation, boolean certainToCa
             "org.springframework.amqp.rabbit.annotation.RabbitListener",
             List.of("spring.rabbitmq.listener.simple", "spring.rabbitmq.listener.direct"));
 
-    static Stream<UnproxiedCallbackTriggerAnnotation> findAllFor(Method locked, Class<?> type,
+    static Stream<UnproxiedJobOrListenerAnnotation> findAllFor(Method locked, Class<?> type,
             ConfigurableListableBeanFactory beans) {
         return MethodReflection.allMethodsInHierarchy(type).stream()
                 .filter(method -> MethodReflection.haveSameImplementation(method, locked, type))
@@ -47,7 +47,7 @@ record UnproxiedCallbackTriggerAnnotation(String annotation, boolean certainToCa
                 .flatMap(annotation -> fromAnnotation(annotation, type, beans).stream());
     }
 
-    private static Optional<UnproxiedCallbackTriggerAnnotation> fromAnnotation(MergedAnnotation<?> declaredAnnotation,
+    private static Optional<UnproxiedJobOrListenerAnnotation> fromAnnotation(MergedAnnotation<?> declaredAnnotation,
             Class<?> type, ConfigurableListableBeanFactory beans) {
         // A method with @KafkaHandler or @RabbitHandler is called because of the @KafkaListener or @RabbitListener on
         // its class, so the annotation of the class is examined instead.
@@ -67,7 +67,7 @@ record UnproxiedCallbackTriggerAnnotation(String annotation, boolean certainToCa
                         PROPERTY_PREFIXES_BY_ANNOTATION.get(annotationName).stream()
                                 .map(prefix -> resolvePlaceholders("${" + prefix + ".auto-startup:}", beans)))
                 .allMatch(setting -> setting.isEmpty() || setting.equalsIgnoreCase("true"));
-        return Optional.of(new UnproxiedCallbackTriggerAnnotation("@" + annotation.getType().getSimpleName(), starts));
+        return Optional.of(new UnproxiedJobOrListenerAnnotation("@" + annotation.getType().getSimpleName(), starts));
     }
 
     private static boolean hasPostProcessor(String className, ConfigurableListableBeanFactory beans) {
