@@ -12,14 +12,16 @@ import reactor.core.Disposable;
 import reactor.core.Disposables;
 
 /**
- * Reports changes of keys through Pub/Sub on one connection, as a substitute for client tracking. Each key has its own
- * channel. This process subscribes when it finds the key busy, for example when it tries to acquire a lock that is
+ * Tells this process through Pub/Sub when a Redis key changes, as a substitute for client tracking. Each key has its
+ * own channel. This process subscribes when it finds the key busy, for example when it tries to acquire a lock that is
  * held.
  *
- * <p>Each message normally makes this process check the key again. If a second message arrives before a check has found
- * the key busy again, this process unsubscribes. This saves messages when processes queue for a lock: only the first in
- * line keeps checking, so the others are not told of every release.
+ * <p>Processes that wait for the same lock form a queue, and only the first in line needs to hear of each release. That
+ * process reacts to a message by trying to acquire the lock. A process further back makes no attempt, so messages to it
+ * are wasted. A process therefore unsubscribes when it receives two messages without having tried for the lock in
+ * between.
  *
+ * <p>A subscription goes through these states:
  * <pre>
  *   key is busy --> SUBSCRIBING --confirmed--> SUBSCRIBED --no longer needed--> UNSUBSCRIBING --confirmed--> removed
  * </pre>
@@ -163,14 +165,20 @@ public final class KeyChangeSubscriptions {
     }
 
     /**
-     * Handles a Pub/Sub message that a key has changed, by notifying the waiters in this process or by unsubscribing
-     * from the key's channel.
+     * Handles a Pub/Sub message that says that a key has changed.
+     * <ul>
+     * <li>If another process made the change, this method notifies the callers that wait for the key. But if this
+     *     process did not act on the previous message, it unsubscribes instead.
+     * <li>If this process made the change, no caller needs to be notified. This method only unsubscribes if no caller
+     *     is waiting for the key any more.
+     * </ul>
      *
-     * @param isOwnChange whether this process made the change, in which case the waiters are not notified
+     * @param isOwnChange whether this process made the change
      */
     public void reportChangeOrUnsubscribe(String key, boolean isOwnChange) {
-        // Pass on another process's change only if this process has checked the key since the previous message, and had
-        // to go on waiting. Without such a check, this process no longer needs the messages, and unsubscribes.
+        // A process that is trying to get a lock reacts to each Pub/Sub message by checking the lock's key. If this
+        // process has found the key busy since the previous message, it is still trying, so wake its waiting callers.
+        // Otherwise it has stopped trying, and further messages would be wasted, so unsubscribe.
         if (!isOwnChange && tryClearBusySinceMessage(key)) {
             watcher.changed(key);
         } else if (!isOwnChange || !watcher.isAwaited(key)) {
@@ -241,8 +249,9 @@ public final class KeyChangeSubscriptions {
     private void unsubscribeIdleKeys() {
         List<String> idle;
         synchronized (this) {
-            // A process that queues for a lock also watches the Redis key of the process ahead of it. It reads that key
-            // often enough to keep the subscription from counting as idle.
+            // Each process in the queue for a lock has a Redis key of its own, and subscribes to the key of the process
+            // ahead of it. The sweep below does not end such a subscription while it is in use. The waiting process
+            // reads that key regularly, and each read updates lastReadNanos.
             long now = time.nanoTime();
             idle = byKey.entrySet().stream()
                     .filter(each -> now - each.getValue().lastReadNanos > ProcessQueueStore.KEY_LIFETIME.toNanos())

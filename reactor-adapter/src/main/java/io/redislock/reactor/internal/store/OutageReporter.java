@@ -22,11 +22,11 @@ import reactor.core.publisher.Mono;
 public final class OutageReporter {
 
     /**
-     * The kinds of call to Redis, from the least to the most demanding. An outage ends only with a success that is at
-     * least as demanding as every call that has failed.
+     * The kinds of call to Redis, ordered by how much of Redis must work for the call to succeed. An outage ends only
+     * when a call succeeds whose kind ranks at least as high as every kind that has failed.
      *
-     * <p>For example, a Redis that is out of memory fails a {@code WRITE}. It can still answer an {@code ATTEMPT} to
-     * acquire a lock with "busy", so that answer does not prove recovery.
+     * <p>For example, a Redis that is out of memory fails every {@code WRITE}, but still answers a {@code QUERY}. A
+     * successful query therefore must not end that outage.
      */
     public enum CallKind { QUERY, RENEW_OR_RELEASE, ATTEMPT, WRITE }
 

@@ -19,8 +19,9 @@ public final class ApplicationCodeLoopTimeBudget {
 
     private static final long BUDGET_NANOS = Duration.ofMillis(50).toNanos();
     /**
-     * The time that application code must use on the event loop before the count of used time is reset. Each reset
-     * costs an extra task on the loop, so smaller amounts carry over to the next iteration.
+     * The threshold for resetting {@link #usedNanos}, the time that application code has spent on the event loop. That
+     * total is normally reset after each iteration of the loop, but a reset costs an extra task. So a total below this
+     * threshold simply carries over to the next iteration.
      */
     private static final long NEGLIGIBLE_NANOS = Duration.ofMillis(1).toNanos();
 

@@ -12,15 +12,17 @@ import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
 
 /**
- * A scheduler with one daemon thread, which starts with the first task. The thread ends when it has no task left,
- * unless the {@code retained} condition keeps it alive. The scheduler never rejects a task, and disposing a task never
- * interrupts it.
+ * A scheduler with one daemon thread, which starts with the first task and ends when no task is left. The constructor
+ * takes a condition, {@code retained}, that keeps the idle thread alive for as long as it is true. The scheduler never
+ * rejects a task, and disposing a task never interrupts it.
  *
- * <p>The two obvious alternatives do not fit:
+ * <p>The library uses this scheduler for its own threads, including the timer thread that renews locks. The two obvious
+ * alternatives do not fit:
  * <ul>
- * <li>{@code Schedulers.newSingle} would let application code run on the library's timers, through Reactor's schedule
- *     hooks or a custom scheduler factory.
- * <li>An executor with an idle timeout makes a timed wait, which BlockHound would report as blocking.
+ * <li>{@code Schedulers.newSingle} applies the application's schedule hooks and scheduler factory. Application code
+ *     could then run on the timer thread and delay renewals.
+ * <li>In an executor with an idle timeout, the idle thread makes a timed wait, which BlockHound would report as a
+ *     blocking call.
  * </ul>
  */
 public final class OnDemandThreadScheduler implements Scheduler {

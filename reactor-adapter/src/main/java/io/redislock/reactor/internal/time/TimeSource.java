@@ -34,8 +34,11 @@ public interface TimeSource extends LeaseClock {
     }
 
     /**
-     * Returns the scheduler for the library's timers, which must not run the application's code. Do not store the
-     * result, because Reactor's schedulers can be replaced, for example by virtual time.
+     * Returns the scheduler that runs the library's renewals, retries and timeouts. Never run application code on it,
+     * because slow code would delay the renewals of all locks.
+     *
+     * <p>Call this method for each use instead of storing the result, because a test may switch Reactor to a
+     * virtual-time scheduler at any moment.
      */
     Scheduler timerScheduler();
 

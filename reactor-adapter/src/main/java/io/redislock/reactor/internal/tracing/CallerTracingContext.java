@@ -9,19 +9,21 @@ import reactor.core.scheduler.Schedulers;
 import reactor.util.context.ContextView;
 
 /**
- * A snapshot of a caller's trace (or of "no trace"), taken when the caller subscribes.
+ * A snapshot of the trace that is current when a caller subscribes. The library uses the snapshot to run code in that
+ * trace later, on another thread.
  *
- * <p>A tracing agent keeps the trace in a thread-local, but this library often acts for one caller on another caller's
- * thread. For example, the thread that releases A's lock also acquires it for B. Without the snapshot, B's command
- * would appear in A's trace.
+ * <p>A tracing agent ties the current trace to the thread, but this library often acts for one caller on another
+ * caller's thread. For example, the thread that releases A's lock also acquires the lock for B. Without the snapshot,
+ * B's command would appear in A's trace.
  *
- * <p>This class needs no dependency on the agent. Through {@code Schedulers.onScheduleHook}, an agent wraps any task so
- * that the task runs in the trace that was current at the wrapping. To take a snapshot, this class has the agent wrap a
- * task that runs whatever code it finds in a thread-local. To run code in the trace later, this class puts the code in
- * that thread-local and runs the wrapped task.
+ * <p>This class needs no dependency on the agent, because agents register a hook with
+ * {@code Schedulers.onScheduleHook}. The hook wraps a {@code Runnable}, and the wrapper always runs in the trace that
+ * was current when the wrapper was created. A snapshot is such a wrapper. The code to run is not yet known when the
+ * snapshot is taken, so the wrapped {@code Runnable} is a stand-in. {@link #runInTrace} later hands the real code to
+ * the stand-in and runs the wrapper.
  *
- * <p>Restore a snapshot only on a connection's event loop, or on the scheduler configured for the locks. Some agents
- * clear the thread's trace after the wrapped task, so an application's thread would lose its own trace.
+ * <p>Use a snapshot only on a connection's event loop, or on the scheduler configured for the locks. Some agents clear
+ * the thread's trace when the wrapper returns, so an application's thread would lose its own trace.
  */
 public final class CallerTracingContext {
 
@@ -33,8 +35,9 @@ public final class CallerTracingContext {
     private static final ThreadLocal<@Nullable Runnable> PENDING_STEP = new ThreadLocal<>();
     private static final Runnable STEP_RUNNER = () -> {
         runPendingStep();
-        // Record that the code passed to runInTrace has returned normally, by storing a no-op. runInTrace then knows
-        // that any later exception comes from the tracing agent's wrapper, and only logs it.
+        // The caller's code has returned normally, but the tracing agent's wrapper around this Runnable may still
+        // throw. runInTrace rethrows an exception if PENDING_STEP is null, as it is while the caller's code runs. So
+        // put a no-op into PENDING_STEP, which makes runInTrace only log the agent's exception.
         PENDING_STEP.set(() -> { });
     };
     private static final AtomicBoolean AGENT_DETECTED = new AtomicBoolean();
@@ -58,7 +61,9 @@ public final class CallerTracingContext {
     public static @Nullable CallerTracingContext capture() {
         CallerTracingContext current = ofCurrentThread();
         if (current != null && !AGENT_DETECTED.get() && AGENT_DETECTED.compareAndSet(false, true)) {
-            // Take the snapshot of "no trace" on one of the library's own threads, because those threads have no trace.
+            // A tracing agent has been detected for the first time. Untraced calls now need an empty tracing context to
+            // run in, or their commands could appear in another caller's trace. Capture that empty context on one of
+            // the library's own threads, which never have a trace.
             LibraryThreads.INSTANCE.runOnOtherThread(() -> emptyContext = ofCurrentThread());
         }
         return current;
@@ -66,8 +71,10 @@ public final class CallerTracingContext {
 
     private static @Nullable CallerTracingContext ofCurrentThread() {
         try {
-            // Capture the trace through the tracing agent's schedule hook. The hook that agents put on Reactor's
-            // operators would not do: it restores a trace only during a signal, and cannot restore "no trace".
+            // A tracing agent registers a hook with Schedulers.onScheduleHook, and onSchedule applies that hook. The
+            // result is a wrapper that runs the task in the trace that is current now. The agent's hook on Reactor
+            // operators is no alternative. It restores a trace only during a signal such as onNext, and cannot clear
+            // the thread's trace for an untraced caller.
             Runnable wrapped = Schedulers.onSchedule(STEP_RUNNER);
             return wrapped == STEP_RUNNER ? null : new CallerTracingContext(wrapped);
         } catch (RuntimeException thrown) {
@@ -84,8 +91,9 @@ public final class CallerTracingContext {
      */
     public static @Nullable CallerTracingContext of(ContextView context) {
         CallerTracingContext own = context.getOrDefault(CallerTracingContext.class, null);
-        // A call without a trace gets the snapshot of "no trace" while a tracing agent is active, and null otherwise.
-        // An agent can stop at any time, so ofCurrentThread() checks that an agent is still active.
+        // An untraced call gets emptyContext, which hides any trace that the thread has from another caller. That is
+        // needed only while a tracing agent is active, and an agent can stop at any time. ofCurrentThread() serves as
+        // the test here, because it returns null when no agent is active.
         return own != null || emptyContext == null || ofCurrentThread() == null ? own : emptyContext;
     }
 

@@ -241,9 +241,10 @@ abstract class AcquireCall {
     void signalUnavailable(Throwable reason) {
         Throwable failure = Unavailable.unavailable(key, reason);
         dispatchSignal(() -> {
-            // Log the failure as an outage, which lasts until a later call shows that Redis has recovered. If the
-            // failure has a cause, require a successful write as proof. The cause may be "out of memory", and Redis can
-            // then still reply that a lock is busy.
+            // Record the failure as an outage, and choose which kind of success will end that outage. Normally, any
+            // reply to an attempt to acquire a lock is enough. But a failure that wraps another exception may stem from
+            // a Redis error such as "out of memory". Redis can still reply "busy" in that state, so only a successful
+            // write proves that it has recovered.
             CallKind kind = reason.getCause() == null ? CallKind.ATTEMPT : CallKind.WRITE;
             environment.signals().outages().onFailure(kind, key.name(), reason);
             if (failure instanceof LockUnavailableException unavailable) {

@@ -148,8 +148,9 @@ final class AttemptPacer {
      */
     void recordBusyReply(@Nullable Duration remaining, Duration retryDelay, boolean shared, long now) {
         long endNanos = remaining == null ? Nanos.NEVER : Nanos.addCapped(now, remaining);
-        // Guess from the key's expiry time whether the lock has a new holder. Ignore a difference of up to 2 ms as
-        // measuring error. A renewal also moves the expiry time, and so counts as a new holder.
+        // Compare the key's expiry time in this busy reply with that in the previous busy reply. If they differ by more
+        // than 2 ms of measuring error, assume that the lock has a new holder. A renewal looks the same, which is
+        // harmless: a new holder only resets the pause between attempts.
         boolean newHolder = changeBackoff == null
                 || Math.abs(holderExpiryNanos - endNanos) > KeyChangeBackoff.MIN_GAP_NANOS;
         holderExpiryNanos = endNanos;
@@ -200,9 +201,10 @@ final class AttemptPacer {
             if (newHolder) {
                 gapNanos = afterChange ? MIN_GAP_NANOS : 0;
             } else if (afterChange) {
-                // Double the pause for an exclusive lock, but lengthen it only slightly for a key with several holders.
-                // There, one holder's release may leave the expiry time unchanged, so a real change can look like a
-                // false notification.
+                // Redis reported a change, but the key is still busy and has the same expiry time. The notification was
+                // probably false, so wait longer before reacting to the next one. For an exclusive lock, double the
+                // wait. For a key with several holders, lengthen it only slightly: the notification may have been real,
+                // because one holder can leave without changing the key's expiry time.
                 long growth = shared ? gapNanos / SHARED_KEY_GROWTH_DIVISOR : gapNanos;
                 gapNanos = Math.max(MIN_GAP_NANOS, Math.min(maxGapNanos, gapNanos + growth));
             }

@@ -196,15 +196,16 @@ final class CrossProcessFairness {
     }
 
     /**
-     * Counts a lost race, and repairs the queue of waiting processes if such races continue. A race is lost when this
-     * process is first in the queue, but another process gets the lock.
+     * Counts one occasion on which this process was first in the queue for the lock, but another process got the lock.
+     * If that keeps happening, this method assumes that the queue has split, and repairs it.
      *
-     * <p>Each process watches only the queue entry directly ahead of its own. If an entry expires, for example because
-     * its process has died, the next process wrongly believes that it is first. The queue has then split, and the rear
-     * part no longer waits for this process.
+     * <p>A queue splits when an entry in the middle expires, for example because its process has died. Each process
+     * watches only the entry directly ahead of its own. So the process behind the expired entry believes that it is
+     * first. From then on, the rear part of the queue competes with the front part.
      *
-     * <p>As a repair, this process adds a second entry of its own at the back. Processes that join later wait behind
-     * that entry until this process leaves the queue.
+     * <p>As a repair, this process adds a second entry of its own at the very back. Each competing process leaves the
+     * queue when it gets the lock, and has to rejoin behind that second entry. The competitors thus soon all wait for
+     * this process.
      */
     private void countLostRaceAndRepairSplitQueue(Waiter first, long now) {
         if (lostRaces++ == 0) {
@@ -213,9 +214,9 @@ final class CrossProcessFairness {
         // Tolerate it for a while if other processes get the lock out of turn, because they need time to discover the
         // queue.
         if (lostRaces >= MAX_LOST_RACES && now - losingSinceNanos > CrossProcessContentionState.RETENTION_NANOS) {
-            // Join the queue a second time, but keep the original place, which still decides when this process tries
-            // for the lock. The queue may be intact: a holder's renewal changes the key and leaves it busy, just as a
-            // new holder would.
+            // Other processes seem to keep overtaking this process, although it is first in the queue. Add a second
+            // entry for this process at the back, so that they must wait behind it when they next join. Keep the first
+            // place too, because this may be a false alarm: a holder that renews its lock looks just like a new holder.
             replaceOrRemoveExtraNode(joinQueue(first));
         }
     }
