@@ -46,9 +46,9 @@ final class CacheEvictionLoadLockDeleter {
      */
     private static final int MAX_WAITING_PER_SERVER = 50_000;
     /**
-     * The timeout for deleting the lock under which an evicted cache entry is being loaded. Losing the lock keeps the
-     * load from caching its stale value, so even a late deletion is useful. After one minute, a load with default
-     * settings has lost its lock anyway.
+     * How long to wait for Redis to delete the lock under which an evicted cache entry is being loaded. The timeout is
+     * deliberately long, because even a late deletion stops that load from caching a stale value. Waiting longer would
+     * not help: by default, a load may hold its lock for only one minute.
      */
     private static final Duration DELETION_TIMEOUT = Duration.ofMinutes(1);
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");

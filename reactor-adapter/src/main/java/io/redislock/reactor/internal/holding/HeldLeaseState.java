@@ -29,9 +29,8 @@ import reactor.util.context.ContextView;
 public abstract class HeldLeaseState {
 
     /**
-     * The reason for the loss that a holder is told when {@code revoke} takes its lock away. It reuses
-     * {@code MAX_HOLD_REACHED}, because a new constant in the public enum {@code LockLoss} would break applications'
-     * exhaustive switches.
+     * The loss reason reported to a holder when {@code revoke} takes its lock away. Revocation has no constant of its
+     * own in the public enum {@code LockLoss}, because adding one would break applications' exhaustive switches.
      */
     static final LockLoss REVOKED = LockLoss.MAX_HOLD_REACHED;
 

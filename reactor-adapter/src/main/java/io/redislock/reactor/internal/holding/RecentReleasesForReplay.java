@@ -38,8 +38,11 @@ final class RecentReleasesForReplay {
      */
     private static final long RETENTION_NANOS = Duration.ofSeconds(15).toNanos();
     /**
-     * A pause between two releases adds at most this much to the age of the recorded releases. Old releases are
-     * forgotten. Without this cap, a long failover would make them all too old just before they must be sent again.
+     * The most that one gap between two lock releases counts toward the age of earlier releases.
+     *
+     * <p>This class remembers releases until they are 15 seconds old, to resend any that a failover undoes. During a
+     * failover, no release succeeds. If that gap counted in full, a long failover would make this class forget the
+     * releases just when they are needed.
      */
     private static final long MAX_COUNTED_SILENCE_NANOS = Duration.ofSeconds(1).toNanos();
     private static final int MAX_BYTES = 4 << 20;
@@ -72,9 +75,9 @@ final class RecentReleasesForReplay {
          */
         private long obsoleteAtNanos;
         /**
-         * This entry's timestamp in nanoseconds, on an artificial clock that skips most of any long pause between
-         * releases. Each entry has a higher timestamp than the previous one. Guarded by the monitor of the enclosing
-         * list.
+         * When this release was recorded, in nanoseconds. Each release has a higher value than the one before. A gap
+         * between two releases counts as one second at most, so that a long Redis outage does not make the recorded
+         * releases too old to keep. Guarded by the monitor of the enclosing {@link RecentReleasesForReplay}.
          */
         private long position;
         /**
@@ -192,13 +195,14 @@ final class RecentReleasesForReplay {
     }
 
     private boolean mustDrop(Entry oldest, long now) {
-        // A release that waits to be checked after a reconnect is normally kept beyond the usual age and size limits.
-        // Make no such exception on a server with a request quota, where keys are read at one a second. Full speed
-        // resumes after 15 seconds without a quota error. A long backlog would then use up the quota, and the server
-        // would reject the application's commands.
+        // After a reconnect, the library reads each recently released key, to see whether a failover has undone the
+        // release. A release that still awaits this read may exceed the usual age and size limits, unless the server
+        // has a request quota. On such a server the library slows its reads, so unread keys would pile up. When the
+        // library later returned to full speed, reading that pile would use up the quota that the application needs.
         if (oldest.dueForCheck && !oldest.isObsolete(now) && !rateLimited.getAsBoolean()) {
-            // When memory is full, drop the oldest release even though it is unchecked. At worst, its key stays locked
-            // until it expires. The newer releases need the room, in case there is another failover.
+            // A failover may have undone this release, and the library has yet to check that in Redis. So keep the
+            // record of the release, unless the records exceed their size limit. In that case, make room for newer
+            // releases, which the next failover could undo. At worst, the forgotten key stays locked until it expires.
             return bytes > MAX_BYTES_WHILE_DUE;
         }
         return bytes > MAX_BYTES || position - oldest.position > RETENTION_NANOS;
@@ -294,19 +298,20 @@ final class RecentReleasesForReplay {
     }
 
     /**
-     * Records that a key has been read in Redis to find out whether a failover has undone its releases. Called only if
-     * that check succeeded.
+     * Marks the recent releases of one key as checked. A check reads the key in Redis, and resends any release that a
+     * failover has undone. This method is called only if none of those commands failed.
      *
      * @param round the batch of keys that included this key
      * @param releases the key's releases that were checked
-     * @param onPrimary false if a read-only server replied. The releases then stay in the list, so that a later
-     *     reconnect can check them on the primary.
+     * @param onPrimary false if a read-only server answered the read. Such an answer is inconclusive, so it does not
+     *     shorten the time for which the releases are remembered.
      */
     synchronized void onReleasesChecked(KeyBatchToCheck round, List<Entry> releases, boolean onPrimary) {
         long endOfWindow = clock.nanoTime() + RETENTION_NANOS;
         for (Entry release : releases) {
-            // The server that answered may be an old primary that is about to be demoted. So keep the release, to check
-            // it again after the next reconnect. Drop it 15 seconds after its first check on a primary, or frequent
+            // The library has just checked in Redis that no failover has brought this released lock back. But the
+            // answer may have come from an old primary that is about to be replaced. So remember the release for up to
+            // 15 more seconds, and let a reconnect in that time check it again. Never extend that deadline, or frequent
             // reconnects would repeat the check forever.
             if (onPrimary && endOfWindow - release.obsoleteAtNanos < 0) {
                 release.obsoleteAtNanos = endOfWindow;

@@ -259,9 +259,10 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
                 return hasOpenHolderMatching(other -> other != this) ? HolderExitStatus.LEFT_WHILE_HELD
                         : HolderExitStatus.LEFT_LAST;
             }
-            // The lock is lost, so leave the release to another call only if that call is still running work, as
-            // withLock does. A lock from acquire() must be released by hand, and the application may never do that
-            // after a loss.
+            // Several reentrant calls share this lock, and normally the last one to end releases it. But the lock has
+            // been lost, and an application may never release a lost lock that it got from acquire(). So leave the
+            // release only to a call that will make it automatically, such as a withLock whose code is still running.
+            // If there is no such call, this call releases the lock.
             return hasOpenHolderMatching(other -> other != this && other.hasRunningWork())
                     ? HolderExitStatus.LEFT_AFTER_LOSS
                     : HolderExitStatus.LEFT_LAST;
@@ -272,9 +273,12 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         }
 
         /**
-         * Makes the library's shutdown wait for the given release, if this lock call was made inside the work of
-         * {@code whileLeader}. The lock call emits its result only after the release. Without the wait, the shutdown
-         * could cancel the leader's work first, and the result would be lost.
+         * Makes shutdown wait for the given release, if the lock was taken inside the code that {@code whileLeader}
+         * runs.
+         *
+         * <p>A leader's code never ends by itself, so shutdown cancels it instead of waiting for it. A {@code withLock}
+         * inside that code emits its result only after releasing its lock. If shutdown cancelled the leader during that
+         * release, the result of the finished {@code withLock} would never be delivered.
          */
         public <T> Mono<T> delayDrainIfLeaderJob(Mono<T> release) {
             return !leaderJob ? release : Mono.defer(() -> {

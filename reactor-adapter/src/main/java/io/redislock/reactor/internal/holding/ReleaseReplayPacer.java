@@ -40,8 +40,11 @@ final class ReleaseReplayPacer {
      */
     private long lastCutOffNanos;
     /**
-     * Whether Redis has answered a read since the last reconnect or suspected rate limit error. A rate-limited server
-     * answers some reads before it fails, unlike a server that is not ready yet. Guarded by this object's monitor.
+     * Whether a read of a recently released key has succeeded since the last reconnect or suspected rate limit error.
+     *
+     * <p>This class slows its reads if Redis has a rate limit, but a server that is still starting also replies with
+     * errors. Such a server fails from the very first read. So an error suggests a rate limit only while this flag is
+     * set. Guarded by this object's monitor.
      */
     private boolean anyKeyChecked;
     /**
@@ -92,7 +95,10 @@ final class ReleaseReplayPacer {
         anyKeyChecked = true;
     }
 
-    /** Records that the check of a recently released key has failed, so that the next reads are delayed. */
+    /**
+     * Records an error or timeout while the library was checking whether a failover has undone a release. The library
+     * then waits one second before it checks more keys.
+     */
     synchronized void recordFailedKeyRead(Throwable failure) {
         roundFailed = true;
         // Detect an error reply that the library does not recognize, because it may come from a rate limit in Redis.

@@ -11,23 +11,24 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Slows down the retries of releases that a server has rejected, so that they do not use up the server's request quota.
+ * Slows down the retries of lock releases that a server has rejected, so that they do not use up the server's request
+ * quota.
  *
- * <p>A server that is over its quota rejects acquisitions too. Quota errors have no standard text, so the library does
- * not recognize them. After an unrecognized error, it must assume that the acquisition may have taken the lock, and
- * sends a release to be safe. The server may reject that release as well, so rejected releases pile up quickly.
+ * <p>A server that is over its quota rejects acquisitions as well as releases. Quota errors have no standard text, so
+ * the library cannot tell whether a failed acquisition has taken the lock. To be safe, it sends a release. The server
+ * may reject that release too, so rejected releases pile up quickly.
  *
- * <p>Releases that got the same error wait in one {@link RetryQueue}, the most urgent first. A queue goes through three
- * states:
+ * <p>Releases that got the same error from the same server wait in one {@link RetryQueue}. Releases by lock holders go
+ * ahead of those that are only sent to be safe. A queue goes through three states, in this order:
  * <ol>
  *   <li>{@code REJECTING}: it sends five releases a second, until one succeeds.
  *   <li>{@code OPEN}: it assumes that an outage has ended, and sends all releases at once, until one is rejected.
  *   <li>{@code RATE_LIMITED}: it assumes a quota, and sends twenty releases a second while they succeed.
  * </ol>
  *
- * <p>A busy application can fill a queue faster than that. So a queue also sends extra releases, in proportion to the
- * number of locks that are successfully released. The extra releases cannot flood the server, because the quota also
- * limits how many locks are acquired.
+ * <p>A busy application can add more than twenty releases a second to a queue. To keep up, a queue sends one extra
+ * retry for every two locks that their holders release successfully. These extra retries cannot flood the server. Each
+ * of those locks first had to be acquired within the quota, so a low quota means few extra retries.
  */
 final class ReleaseRetryThrottle {
 
@@ -134,9 +135,11 @@ final class ReleaseRetryThrottle {
     }
 
     /**
-     * Reports that a lock holder's release has succeeded on this server without waiting in a retry queue. Such queues
-     * resend rejected releases at a slow, fixed rate. Two successes earn each of the server's queues one additional
-     * retry, so that the queues keep up with a busy application.
+     * Counts a successful lock release on this server, which lets the library retry failed releases sooner.
+     *
+     * <p>A server that is over its request quota rejects releases. This process queues them, in one queue for each
+     * error text, and retries them slowly. A busy application could fill the queues faster than they empty. So each
+     * queue sends one extra retry for every two releases that succeed without being queued.
      */
     void creditQueuesForUnthrottledRelease(Object server) {
         if (hasQueues) {

@@ -52,8 +52,10 @@ public final class ReleaseSender {
         /** The key was already gone, and no earlier copy of this release command can have deleted it. */
         ABSENT(LockLoss.DELETED),
         /**
-         * The key belonged to another holder, so the lock had been lost before the release. This outcome is used only
-         * if Redis cannot have run the release twice. Otherwise the first run might have freed the key for that holder.
+         * The key belonged to another holder, so the lock had been lost before the release.
+         *
+         * <p>The library resends a release whose reply is missing. The first send may then have freed the key, so
+         * finding another holder proves no loss. In that case, the outcome is {@link #UNCONFIRMED} instead.
          */
         OTHER(LockLoss.TAKEN_OVER),
         /**

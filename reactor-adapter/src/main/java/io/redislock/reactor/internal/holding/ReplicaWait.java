@@ -72,9 +72,10 @@ public record ReplicaWait(LockStore store, CallbackThreadChooser signals, OwnedK
         }
         Duration positive = Collections.max(List.of(expiry, MIN_EXPIRY));
         return store.prolong(ownedKey.key(), ownedKey.value(), positive, fencing, timeout)
-                // A failure here becomes the result of the acquisition or extension that is waiting for the replicas.
-                // The primary has already run that write, and Redis may still have it. So report "outcome unknown",
-                // even if prolong() sent nothing.
+                // The caller's command to acquire or extend the lock has already run on the primary. If this follow-up
+                // command fails, the caller gets its error. An error that says "the command did not run" would make the
+                // caller believe that the lock is unchanged in Redis. So turn every StoreFailure into "outcome
+                // unknown".
                 .onErrorMap(StoreFailure.class, failure ->
                         StoreFailure.outcomeUnknown(CONNECTION_LOST_MESSAGE + ": " + failure.getMessage(),
                                 failure.getCause())

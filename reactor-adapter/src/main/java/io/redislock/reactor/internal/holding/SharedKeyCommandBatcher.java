@@ -34,26 +34,27 @@ import reactor.core.publisher.Sinks;
 import reactor.util.context.Context;
 
 /**
- * Combines the commands for the key of a read lock or semaphore into one script call. Such a key stores the leases of
- * all its holders, so each write to it is expensive.
+ * Combines the commands for the key of a read lock or semaphore into one script call. Such a key stores the leases (the
+ * expiry times) of all its holders, so each write to it is expensive.
  *
- * <p>A batch holds releases, renewals, and at most one attempt to acquire the key, which the script applies last. A
- * batch never waits for the reply to an earlier batch. Its contents decide when it is sent:
+ * <p>A batch holds releases, automatic lease renewals, and at most one attempt to acquire the key. The script applies
+ * that attempt last. A batch never waits for the reply to an earlier batch. Its contents decide when it is sent:
  * <ul>
- *   <li>A batch with a release or an attempt is sent when the event loop finishes its current iteration.
- *   <li>A batch with only renewals waits for 1% of the command timeout, to collect more renewals. {@link Renewal}
- *       schedules all renewals of the key for the same moment, but a timer thread adds them one by one.
+ *   <li>A batch with a release or an attempt is sent when the event loop finishes its current iteration. If the event
+ *       loop is blocked, a timer sends the batch after 1% of the command timeout.
+ *   <li>A batch with only renewals waits for 1% of the command timeout. The renewals of a key fall due together, but a
+ *       timer thread submits them one by one. Without the wait, the first would be sent before the others could join
+ *       it.
+ *   <li>Any batch is sent early if the next command for its key cannot join it, for example because the batch is full.
  * </ul>
- *
- * <p>The 1% is also the longest wait for any batch, in case the event loop is blocked. A batch is sent early if the
- * next command for its key cannot join it, for example because the batch is full.
  *
  * <p>Attempts with a fencing token, the application's calls of {@code extend}, and all Redlock commands are never
  * batched.
  *
- * <p>Renewals are also sent singly during a lock's minimum hold time, {@code holdAtLeast}. A release in that time only
- * shortens the lease, and a pending renewal would lengthen it again. The release must therefore cancel the renewal. The
- * {@link LockStore} can cancel a single command, but cannot take one command out of a batch.
+ * <p>Renewals are not batched during a lock's minimum hold time, {@code holdAtLeast}, either. A release in that time
+ * does not remove the lease, but makes it expire when the minimum is reached. A renewal that ran after the release
+ * would push that expiry back, and keep the lock taken for too long. So the release cancels any pending renewal, and
+ * the {@link LockStore} can cancel only a command that is sent on its own.
  */
 final class SharedKeyCommandBatcher {
 
@@ -163,7 +164,8 @@ final class SharedKeyCommandBatcher {
     /**
      * A command that waits in a batch, together with the sink for its reply.
      *
-     * @param request what the command does: it releases, extends or renews one lease, or it tries to acquire the key
+     * @param request what the command does: it tries to acquire a read lock or permit, releases one, or changes the
+     *     expiry of one
      * @param unbatched the ordinary command, which is sent instead if the batch has no other command
      * @param subscription disposed when the caller cancels, which keeps the command from being sent if it is still
      *     waiting

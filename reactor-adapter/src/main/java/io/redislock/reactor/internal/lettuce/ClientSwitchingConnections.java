@@ -143,8 +143,9 @@ final class ClientSwitchingConnections implements Connections {
     }
 
     /**
-     * Switches to a placeholder at which commands wait, and schedules a reconnect to Redis. Does nothing if this object
-     * is closed, or another thread has switched first.
+     * Stops sending commands over the current Redis connections, and schedules the opening of new ones. Until those are
+     * open, commands wait in a placeholder connection. Does nothing if this object is closed, or if another thread has
+     * already replaced {@code old}.
      *
      * @param old the client and connections that the caller wants to replace
      * @param client the Lettuce client to reconnect with, or {@code null} to wait for the application to supply one
