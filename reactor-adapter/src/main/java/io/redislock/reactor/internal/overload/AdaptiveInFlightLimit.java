@@ -84,9 +84,9 @@ final class AdaptiveInFlightLimit {
      *     then does its latency show the effect of that limit.
      */
     void adjustToReplyLatency(long latencyNanos, boolean tookLastSlot, long timeoutNanos) {
-        // Estimate the network's round trip as the lowest latency seen. A minimum never rises, even if the network
-        // slows down. So start afresh from this latency if only MIN_LIMIT commands were in flight. Under such a light
-        // load, the latency is almost all network time.
+        // The network's round trip is estimated as the lowest latency seen so far. That estimate would stay too low
+        // forever if the network became slower. So when the limit on unanswered commands is at its minimum, replace the
+        // estimate with the current reply's latency. With so few commands, latency is almost all network time.
         roundTripNanos = tookLastSlot && limit <= MIN_LIMIT ? latencyNanos : Math.min(roundTripNanos, latencyNanos);
         if (tookLastSlot) {
             previousLatencyNanos = latestLatencyNanos;

@@ -31,9 +31,13 @@ import org.jspecify.annotations.Nullable;
  * </ul>
  *
  * <p>Second, this class passes the commands of accepted calls to the server's {@link InFlightLimiter}. The limiter
- * queues them while the server has too many unanswered commands. A command gets priority there if it belongs to a query
- * or to work that has begun, or if other callers depend on its reply. A command may stay queued for as long as its call
- * may wait for the lock.
+ * queues them while the server has too many unanswered commands. If the server keeps answering, a command may stay
+ * queued until its caller's maximum wait for the lock has passed. These commands get priority in the queue:
+ * <ul>
+ * <li>commands of queries, and of work that has already begun;</li>
+ * <li>commands for a key that other callers are waiting for too, because a delay would hold up those callers as
+ *     well.</li>
+ * </ul>
  */
 public final class AdmissionControl {
 

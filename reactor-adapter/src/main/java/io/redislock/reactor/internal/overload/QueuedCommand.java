@@ -40,8 +40,8 @@ public abstract class QueuedCommand extends Deadline {
     /**
      * Creates a command that may have to wait in a queue before it is sent to Redis.
      *
-     * @param timeout how long Redis may take to reply. If Redis stops answering all commands while this one is queued,
-     *     the length of that outage is deducted.
+     * @param timeout how long Redis may take to reply. Time in the queue uses up this timeout only while Redis answers
+     *     no commands at all.
      * @param maxWaitNanos how long the command may stay queued, even if Redis keeps answering other commands. A value
      *     below {@code timeout} is raised to {@code timeout}.
      */
@@ -123,9 +123,10 @@ public abstract class QueuedCommand extends Deadline {
         // moment.
         if (failure instanceof StoreFailure store && store.isTimeout() && store.outcomeUnknown()
                 && !store.isStranded()) {
-            // Use the elapsed time as a sample of the server's latency only if the callback below runs later. If it
-            // runs at once, no reply was outstanding. That happens under Redlock when no majority of the servers is
-            // connected.
+            // The command has timed out, and over() completes when its late reply is no longer awaited. The time until
+            // then normally serves as a sample of the server's latency. But if over() is already complete on
+            // subscription, no reply was awaited, so take no sample. This happens under Redlock when most servers are
+            // disconnected.
             AtomicBoolean later = new AtomicBoolean();
             store.over().subscribe(null, null, () -> releaseInFlightSlot(later.get()));
             later.set(true);

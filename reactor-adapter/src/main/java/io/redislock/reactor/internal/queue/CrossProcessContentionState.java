@@ -197,12 +197,12 @@ public final class CrossProcessContentionState {
         private static final long MAX_INTERVAL_WITHOUT_QUEUE_NANOS = 8 * TIME_SLICE_NANOS;
         private static final long MAX_INTERVAL_NANOS = ProcessQueueStore.RENEWAL_PERIOD.toNanos();
         /**
-         * The time added to one Redis round trip to get the length of a pause in which this process leaves the key
-         * free. The extra time lets more distant processes acquire the key.
+         * Extra time that lets distant processes acquire the key while this process pauses to give them a chance. The
+         * pause lasts one Redis round trip plus this time.
          *
-         * <p>Keep it below half of {@code TIME_SLICE_NANOS}, the time for which a busy process keeps the key. This
-         * process notices a competitor by finding the key taken after the pause. After a longer pause, the competitor
-         * might already have released the key.
+         * <p>The pause must end while a competitor still holds the key, or this process would never notice the
+         * competitor. A busy competitor keeps the key for {@code TIME_SLICE_NANOS}. Keep this value well below that
+         * time (under half).
          */
         private static final long LATENCY_ALLOWANCE_NANOS = TIME_SLICE_NANOS * 2 / 5;
 

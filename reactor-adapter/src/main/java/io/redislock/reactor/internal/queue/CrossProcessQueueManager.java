@@ -114,10 +114,10 @@ public final class CrossProcessQueueManager {
         // The last queue command failed, so use no queue until a test command succeeds. Start the next backoff pause
         // before sending the test, so that other callers do not send tests too.
         failureBackoff.onFailure();
-        // Send the test command from the timer thread, because the caller holds a Java monitor, under which no command
-        // should be sent.
-        // Always test the same Redis key of this lock. If the ACL denies access, Redis then merges the repeated denials
+        // A command for the queue of waiting processes has failed. Test whether such commands work again, by renewing
+        // the Redis key that names the queue's last entry. That key's name never changes, so repeated ACL denials merge
         // into one ACL LOG entry.
+        // Send the test from the timer thread, because no command should be sent under the caller's Java monitor.
         time.schedule(() -> queue.renewIfExists(tailKey(key))
                 .subscribe(exists -> failureBackoff.onSuccess(), this::backOffFromQueueing), Duration.ZERO);
         return null;

@@ -255,15 +255,18 @@ public final class ProcessQueueNode {
     private void announceDeparture(@Nullable String predecessorId) {
         renewalTimer.dispose();
         rereadTimer.dispose();
-        // Tell the process behind this one that this process has left the queue. Overwrite this process's Redis key
-        // rather than delete it: a later read of an absent key would leak memory in Redis's client tracking.
+        // The next process in the queue watches this process's Redis key through client tracking. Signal the departure
+        // by overwriting that key. Deleting it could leak memory in Redis: Redis tracks a key that was read until the
+        // key changes, and a deleted key would never change again.
         Mono.whenDelayError(
                         store.setAndNotify(CrossProcessQueueManager.nodeKey(key, id),
                                 predecessorId == null ? PASSED : predecessorId),
-                        // If this entry is the last in the queue, update the tail key, which names the last entry:
-                        // - If another entry still waits ahead, name that entry, so that newcomers wait behind it.
-                        // - If the queue is now empty and this process made the last two entries, delete the key. This
-                        //   process would otherwise take the leftover key as a sign that others are waiting.
+                        // This process is leaving the queue. If the tail key still names its entry as the last one:
+                        // - If another entry waits ahead, name that entry instead, so that newcomers wait behind it.
+                        // - Otherwise the queue is empty. Normally let the tail key expire; until then, it signals that
+                        //   processes compete for the lock.
+                        // - But if this process had only queued behind its own earlier entry, delete the tail key. This
+                        //   process would otherwise mistake the leftover key for a sign of competitors.
                         predecessorId != null || lastJoinerWasLocal
                                 ? store.compareAndSet(CrossProcessQueueManager.tailKey(key), id, predecessorId)
                                 : Mono.empty())

@@ -15,10 +15,10 @@ import java.util.OptionalLong;
  * lagging, can look the same. So a replica with offset 0 counts at first. After a WAIT has timed out, either of these
  * signs shows that the replica is loading:
  * <ul>
- * <li>The primary has just sent a snapshot. This class sees that in INFO's count of full resyncs, if it had read that
- *     count before the replica appeared.
- * <li>The replica has contacted the primary while WAIT was waiting, but has acknowledged nothing. A loading replica
- *     does that, because it sends only keep-alives.
+ * <li>The primary has sent a snapshot since the replica appeared. To detect this, the class compares INFO's current
+ *     count of full resyncs with the count from before the replica appeared, if that is known.
+ * <li>The replica has contacted the primary during the WAIT, but has acknowledged nothing. A loading replica behaves
+ *     like this, because it sends only keep-alives.
  * </ul>
  */
 final class RequiredReplicaCounter {
@@ -30,21 +30,23 @@ final class RequiredReplicaCounter {
     private static final long FULL_INFO_INTERVAL_NANOS = Duration.ofSeconds(1).toNanos();
 
     /**
-     * What is known about a replica that is online but has acknowledged no write. Such a replica may still be loading
-     * the snapshot of a full resync.
+     * The evidence for deciding whether an online replica has acknowledged no write because it is still loading a
+     * snapshot.
      *
-     * @param snapshotsBefore how many snapshots the primary had sent before this replica appeared
-     * @param totalWait the total duration of the WAIT commands that have timed out since the replica appeared
-     * @param loading whether the replica has shown a sign of loading a snapshot
+     * @param snapshotsBefore how many snapshots the primary had sent before this replica appeared. If the count rises,
+     *     this replica has probably received one.
+     * @param totalWait how long WAIT commands have waited in vain since this replica appeared. A replica that contacts
+     *     the primary in that time, yet acknowledges nothing, is taken to be loading.
+     * @param loading the verdict: whether a new snapshot or such a contact has been seen
      */
     private record SnapshotLoadingEvidence(long snapshotsBefore, Duration totalWait, boolean loading) {
 
         SnapshotLoadingEvidence updatedAfterTimedOutWait(Duration timedOutWait, ZeroOffsetReplica replica,
                 OptionalLong snapshots) {
             Duration total = totalWait.plus(timedOutWait);
-            // A replica that is loading a snapshot sends keep-alives to the primary, but a frozen replica is silent. If
-            // the replica's silence is no longer than the time spent in WAIT, it has sent a keep-alive since the
-            // waiting began.
+            // A replica that acknowledges no writes may be frozen, or may be loading a snapshot. Only a loading replica
+            // still sends keep-alives. So treat the replica as loading if the primary last heard from it after the
+            // first timed-out WAIT began.
             boolean alive = total.compareTo(replica.maxSilence()) >= 0;
             // If the primary's count of sent snapshots has risen since this replica appeared, the replica has probably
             // received a snapshot and is loading it.

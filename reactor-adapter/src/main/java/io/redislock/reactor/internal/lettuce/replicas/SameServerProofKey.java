@@ -37,10 +37,11 @@ record SameServerProofKey(String key, boolean needsAsking) {
     }
 
     /**
-     * Names a temporary key that tests whether two connections lead to the same server. The name hashes to any Cluster
-     * slot of that server.
+     * Chooses a name for the temporary key that tests whether two connections lead to the same server. The method tries
+     * random names until one hashes to a Cluster slot that the lock's server owns.
      *
-     * <p>Use this when the lock's own slot is being migrated away, because such a slot accepts no new keys.
+     * <p>Use this method while the lock's own slot is being migrated away, because the server accepts no new keys in
+     * that slot.
      */
     static SameServerProofKey inAnySlotOfServer(String lock, Predicate<String> isOnTheServer) {
         String untagged = lock.contains("{") ? lock.substring(0, lock.indexOf('{')) : lock;

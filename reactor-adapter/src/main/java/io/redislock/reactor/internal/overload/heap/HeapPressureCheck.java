@@ -18,8 +18,8 @@ import org.jspecify.annotations.Nullable;
  * The check runs only while unfinished calls pile up. {@link ConcurrentGcHeapCheck} handles ZGC and Shenandoah.
  *
  * <p>Garbage fills a healthy heap too, so the check reads each memory pool's usage after its last garbage collection.
- * That collection may have run hours ago. So the check ignores a pool until a new collection has changed the pool's
- * figure. In a heap that is really full, such a collection comes soon.
+ * That figure may be hours old. So the check notes the figure when calls begin to pile up, and ignores the pool until a
+ * collection changes the figure. In a heap that is really full, such a collection comes soon.
  *
  * <p>The heap counts as nearly full in either of two cases:
  * <ul>
@@ -34,8 +34,8 @@ import org.jspecify.annotations.Nullable;
  *     heap has run out.
  * <li>The threshold is 85% instead of 75%, because the current usage includes garbage. G1 aims to reclaim that garbage
  *     before the heap is 85% full.
- * <li>The check ignores a very large jump in the old generation's usage. G1 has then run out of regions to copy into,
- *     and counts the young regions as old, with all their garbage.
+ * <li>When G1 runs out of free regions to copy into, it relabels young regions as old, with all their garbage. The old
+ *     generation's usage jumps, although the live data has not grown. So the check ignores a very large jump.
  * </ul>
  */
 public final class HeapPressureCheck {

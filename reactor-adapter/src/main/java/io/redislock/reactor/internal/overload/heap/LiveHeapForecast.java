@@ -1,19 +1,23 @@
 package io.redislock.reactor.internal.overload.heap;
 
 /**
- * Forecasts the live bytes in the heap, including data that no garbage collection has examined yet. It is for
- * concurrent collectors with one generation. Each burst of unfinished lock calls gets a new instance. Not thread-safe.
+ * Forecasts how much of the heap is live data, so that new lock calls can be refused before memory runs out. It is for
+ * concurrent garbage collectors with one generation.
  *
- * <p>A measurement shows only after two GC cycles that new data is live, and a burst can exhaust the heap sooner. So
- * this class extrapolates. If a third of the new data survived recent cycles, a third of the data allocated since then
- * counts as live. After steep growth, the forecast can be too high until the next cycle.
+ * <p>The collector needs up to two cycles to show whether newly allocated data is live or garbage. A burst of lock
+ * calls can exhaust the heap sooner. So this class predicts the result from recent cycles. For example, if a third of
+ * the new data survived those cycles, it assumes that a third of the latest data is live too. After steep growth, the
+ * forecast can be too high until the next cycle.
+ *
+ * <p>Each burst of lock calls gets a new instance. Not thread-safe.
  */
 final class LiveHeapForecast {
 
     private static final double ALMOST_EXHAUSTED_RATIO = 0.9;
     /**
-     * The weight of the old value in the moving average of the survival rate, the share of new data that survives a GC
-     * cycle. The old value counts as much as a new measurement that covers one eighth of the maximum heap.
+     * The weight of the previous average when a GC cycle updates the survival rate (the share of new data that survives
+     * collection). The cycle's own result is weighted by the bytes of new data that the cycle examined. The previous
+     * average is weighted by a fixed number of bytes: this fraction of the maximum heap.
      */
     private static final double PREVIOUS_RATE_WEIGHT = 0.125;
 

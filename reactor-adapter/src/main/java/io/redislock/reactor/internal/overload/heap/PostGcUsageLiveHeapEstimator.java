@@ -4,8 +4,9 @@ package io.redislock.reactor.internal.overload.heap;
  * Estimates the live bytes in the heap from what has survived a garbage collection. It is for concurrent collectors
  * with one generation. Each burst of unfinished lock calls gets a new instance. Not thread-safe.
  *
- * <p>A GC cycle frees nothing that was allocated while it ran, so recently allocated data may be garbage. The estimate
- * therefore subtracts that data. For example, cycle 5 ends with 900 MB in use, of which 400 MB were allocated since
+ * <p>The heap's usage after a GC cycle still includes garbage, because a cycle frees nothing that was allocated while
+ * it ran. This class sees only when cycles end, not when they start. So it subtracts everything that was allocated
+ * since the previous cycle ended. For example, cycle 5 ends with 900 MB in use, of which 400 MB were allocated since
  * cycle 4 ended. The estimate is then 500 MB.
  */
 final class PostGcUsageLiveHeapEstimator {
@@ -51,8 +52,9 @@ final class PostGcUsageLiveHeapEstimator {
             allocatedSinceLastCycle = 0;
         }
         accumulateAllocatedBytes(usedNow);
-        // Add the memory of unfinished lock calls (backlog), which is known to be live. If the estimate waited for a GC
-        // cycle to confirm that, ZGC could run out of memory first.
+        // The library refuses new lock calls when this estimate nears the heap's size. The memory of unfinished calls
+        // (backlog) is certainly live, so add it at once. If the estimate rose only after a GC cycle, calls would be
+        // accepted for too long and could exhaust the heap.
         return Math.max(0, Math.min(maxEstimate, survivorsWithoutBacklog + backlog));
     }
 

@@ -90,13 +90,14 @@ final class SingleGenerationLiveHeapEstimator {
     }
 
     /**
-     * Returns whether the heap's usage was sampled early and recently enough to estimate how much the given GC cycle
-     * has freed.
+     * Returns whether the samples of heap usage can show how much the given GC cycle has freed. The first sample must
+     * predate the middle of the cycle, and the latest sample must be recent.
      */
     private boolean hasReadingsDuring(GcCycle cycle) {
         long now = System.nanoTime();
-        // Sampling of the heap's usage must have begun before the middle of the GC cycle. The collector spends the
-        // first half marking, which frees nothing.
+        // Freed memory shows as a drop in heap usage, so one sample must be from before the drop. The collector frees
+        // nothing in the first half of a cycle, while it is marking. So the first sample is early enough if it was
+        // taken before the middle of the cycle.
         return now - firstReadingNanos > cycle.durationNanos() / 2
                 // Accept a last sample that is up to three GC cycles old. The application's threads take the samples,
                 // and the collector stalls these threads when memory is short. Long gaps between samples are then
