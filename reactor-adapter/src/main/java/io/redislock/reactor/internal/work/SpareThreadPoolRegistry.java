@@ -9,18 +9,15 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.scheduler.Schedulers;
 
 /**
- * Provides fallback thread pools for blocking functions that run under a lock. A function moves to such a pool if its
- * usual scheduler is busy or could deadlock. Waiting for that scheduler would keep the lock held and block other
- * callers.
+ * Provides fallback thread pools for the application's blocking functions that run under a lock. Such a function
+ * normally runs on a Reactor scheduler, by default {@code boundedElastic}. It moves to a fallback pool if that
+ * scheduler is busy or could deadlock. Otherwise the lock would stay held while the function waits for a thread.
  *
  * <p>Each level of nesting has its own pool. A blocking function may take a second lock, and wait for an inner function
  * that runs under that lock. In a single pool, the inner function could be queued behind the outer function, and both
  * would wait forever.
  *
- * <p>This class has two instances: one creates platform threads, and the other creates virtual threads. Virtual threads
- * are used only if the application already uses them for the usual scheduler, because they carry a risk. Cancelling a
- * function interrupts its thread, and interrupting a virtual thread closes the socket that it waits on. A function that
- * waits for a database commit could then return and release its lock while the commit is still running.
+ * <p>This class has two instances: one creates platform threads, and the other creates virtual threads.
  */
 final class SpareThreadPoolRegistry {
 
@@ -61,6 +58,15 @@ final class SpareThreadPoolRegistry {
         }
     }
 
+    /**
+     * Returns the fallback thread pools that stand in for Reactor's {@code boundedElastic} scheduler. They use virtual
+     * threads only if the application has switched that scheduler to virtual threads.
+     *
+     * <p>Virtual threads are not the default, because they can make a lock end too early. Cancelling a blocking
+     * function interrupts its thread. On a virtual thread, the interrupt closes the socket that the function waits on.
+     * A function that waits for a database commit then returns, and its lock is released while the commit is still
+     * running.
+     */
     static SpareThreadPoolRegistry forBoundedElastic() {
         return Schedulers.DEFAULT_BOUNDED_ELASTIC_ON_VIRTUAL_THREADS ? VIRTUAL : PLATFORM;
     }
@@ -70,8 +76,9 @@ final class SpareThreadPoolRegistry {
      * it waits for a lock call that runs another blocking function, that function has level 1, and so on.
      */
     SpareThreadPool poolForNestingLevel(int level) {
-        // All running outermost functions may make a nested lock call at the same time, and each call needs a thread.
-        // So a pool for nested calls may grow to one thread per outermost function.
+        // A blocking function that runs under a lock may take a second lock, and wait for an inner function. All such
+        // outer functions may do so at once. A pool for inner functions may therefore grow to one thread per running
+        // outer function.
         return poolsByLevel.computeIfAbsent(level, absent ->
                 new SpareThreadPool(this::newThread, () -> level == 0 ? THREADS_PER_LEVEL
                         : Math.max(THREADS_PER_LEVEL, runningTopLevelFunctions.get())));

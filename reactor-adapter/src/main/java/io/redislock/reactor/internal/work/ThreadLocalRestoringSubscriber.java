@@ -79,8 +79,10 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
         return new AssemblyHookApplyingMono<T>() {
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
-                // Capture the caller's trace only if a Reactor hook has wrapped this Mono, which indicates a tracing
-                // Java agent. Micrometer's tracing needs no capture, because its trace travels in the Reactor context.
+                // A tracing Java agent keeps the current trace in a thread-local. Save that trace now, so that it can
+                // be restored if the result arrives on another thread. Such agents install a Reactor hook that wraps
+                // every Mono, so an unwrapped Mono means that there is no agent and nothing to save. Micrometer is
+                // unaffected: it keeps its trace in the Reactor context.
                 CallerTracingContext trace = isWrappedByHook() ? CallerTracingContext.capture() : null;
                 ThreadLocalRestoringSubscriber<T> signals = new ThreadLocalRestoringSubscriber<>(actual, trace,
                         configured != null);

@@ -30,13 +30,12 @@ public interface UndecoratedGrantedLock extends LockProtectingWork {
     boolean isReleasedByHolder();
 
     /**
-     * Records that the lock has reached the application, or that the application's code is starting under it. This puts
-     * two options into effect:
-     * <ul>
-     * <li>{@link LockOptions#holdAtLeast}, the minimum time for which the key stays locked.
-     * <li>{@code maxHold}, the maximum time, if the call locks several keys. Starting it earlier would count the wait
-     *     for the other keys.
-     * </ul>
+     * Records that the application has received this lock, or that its code is starting to run under the lock. From now
+     * on, a release respects the minimum hold time, {@link LockOptions#holdAtLeast}.
+     *
+     * <p>Hold time normally counts from the acquisition. If a call locks several keys, hold time counts from this
+     * moment instead. Otherwise the wait for the other keys would use up this lock's maximum hold time,
+     * {@code maxHold}.
      */
     void onUsed();
 

@@ -45,18 +45,18 @@ import reactor.util.context.ContextView;
  * <ol>
  * <li>{@code withLock} creates the scope, and requests the lock in the Reactor context from
  *     {@link #contextForAcquisition}.
- * <li>The code that acquires the lock finds the scope in that context. For each key, it supplies the library's clock
- *     ({@link #setClockAndShutdownCheck}) and then the acquired lock ({@link #addGrant}). Both travel through the scope
- *     because the application may have put its own decorators between {@code withLock} and that code.
+ * <li>The code that acquires the lock finds the scope in that context, and stores each acquired lock in the scope
+ *     ({@link #addGrant}). The scope needs the library's original lock objects, but {@code withLock} may receive only
+ *     the application's wrappers around them.
  * <li>{@code withLock} calls {@link #begin} and {@link #markLocksInUse}, and runs the work in the Reactor context from
  *     {@link #contextForWork}.
  * <li>When the work's publisher ends or is cancelled, {@code withLock} lowers the count with
  *     {@link #exitAndReleaseIfLast}.
  * </ol>
  *
- * <p><b>Nesting.</b> If the work requests another lock, that call gets an inner scope. By default, the outer lock's
- * release does not wait for the inner work. It waits once {@code deferRelease} or {@link #deferReleaseOfEnclosingLocks}
- * has been called on the inner scope.
+ * <p><b>Nesting.</b> If the work requests another lock, that call gets an inner scope. By default, the outer lock may
+ * be released while the inner work is still running. Calling {@code deferRelease} or
+ * {@link #deferReleaseOfEnclosingLocks} on the inner scope keeps the outer lock held until the inner work has stopped.
  *
  * <p><b>Threads.</b> Any thread may call {@code deferRelease} or dispose of its result. The scope's monitor guards the
  * count. An inner scope's monitor is taken before an outer scope's. Neither the application's code nor the release runs
@@ -156,10 +156,13 @@ public final class WorkScope extends RevokedWorkStopTracker {
     }
 
     /**
-     * Stores the clock of the {@code ReactiveRedisLocks}, and a function that tells whether it is shutting down. Called
-     * each time this {@code withLock} or similar call requests a key, unless the locks are mocked.
+     * Gives this object the clock for its timers, and a function that tells whether the {@code ReactiveRedisLocks} is
+     * shutting down.
      *
-     * @param nestedCall whether the request comes from code that is already running under a lock
+     * <p>This object tracks one call, such as {@code withLock}. The code that acquires locks invokes this method before
+     * it requests each key of that call. A mocked {@code ReactiveRedisLocks} never invokes this method.
+     *
+     * @param nestedCall whether the tracked call comes from code that is already running under a lock
      */
     public void setClockAndShutdownCheck(EngineHooks services, boolean nestedCall) {
         engine = services;

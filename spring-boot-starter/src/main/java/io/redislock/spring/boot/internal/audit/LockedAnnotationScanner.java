@@ -105,8 +105,9 @@ final class LockedAnnotationScanner {
 
     private static void scanDeclaredMethods(Class<?> type, Class<?> bean, ScanResult found) {
         try {
-            // @Locked on a class locks nothing, so report it as a mistake. Tolerate it if every reactive method has its
-            // own @Locked, because the class may just need a composed annotation that includes @Locked.
+            // @Locked on a class locks nothing, so report it as a mistake. However, a class may carry a composed
+            // annotation for its other effects, and get @Locked only as a by-product. So report nothing if every
+            // reactive method has its own @Locked: then no such method is left unlocked.
             if (!findLockedAnnotations(type).isEmpty() && !isEveryReactiveMethodLocked(type)) {
                 found.violations().add(new AuditViolation(type.getName(), "it is on the class, where it locks nothing",
                         "Move the annotation to each method that needs the lock."));

@@ -153,8 +153,9 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
         } else if (opcode >= IRETURN && opcode <= RETURN || opcode == ATHROW) {
             reachable = false;
         } else {
-            // The simulated stack records only which slots hold the bean. The remaining opcodes, such as arithmetic,
-            // never replace the bean with their result, so resizing the stack is enough.
+            // This visitor simulates the operand stack only to track which slots hold the Spring bean's "this"
+            // reference. The remaining opcodes, such as arithmetic, neither copy that reference nor overwrite it with a
+            // result. So it is enough to add or remove slots at the top of the stack.
             resizeStackBy(stackDelta(opcode));
         }
     }

@@ -15,15 +15,15 @@ import reactor.core.publisher.Signal;
  * One caller's invocation of {@link Cache#retrieve(Object, Supplier)} on the underlying cache. It runs at most once,
  * and is never cancelled.
  *
- * <p>If the entry is evicted during the load, the loaded value may be stale, so the cache must not store it. To prevent
- * the store, this class makes the loader fail with a {@link SkipCachingStaleValueException} that carries the value.
- * This class then catches the exception and returns the value to its caller. It does so even if a custom cache has
- * reacted to the failure with a fallback value or a retry.
+ * <p>If the entry is evicted during the load, the loaded value may be stale, so the cache must not store it. A cache
+ * stores nothing if the loader fails. This class therefore makes the loader throw a
+ * {@link SkipCachingStaleValueException} that carries the value. It then returns that value to the caller, whatever the
+ * cache has made of the exception.
  *
- * <p>A load normally holds a Redis lock for its entry. Other application instances announce an eviction by deleting
- * that lock, but Redis does not always report the deletion. So just before the value is stored, the load tries to
- * extend the lock, which fails if the lock was deleted. If the extension fails for another reason, such as a timeout,
- * the value is stored.
+ * <p>The eviction may also happen in another application instance. A load normally holds a Redis lock for its entry,
+ * and the evicting instance deletes that lock. The loading instance may not notice the deletion by itself. So after the
+ * loader has produced the value, this class tries to extend the lock. If the extension finds the lock deleted, the
+ * value counts as stale. Any other failure of the extension, such as a timeout, is ignored.
  */
 final class PerCallerCacheEntryLoad<T> {
 

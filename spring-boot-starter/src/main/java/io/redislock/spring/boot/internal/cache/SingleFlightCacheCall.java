@@ -75,9 +75,9 @@ final class SingleFlightCacheCall<T> {
      * it.
      */
     Mono<T> getFromCacheOrLoad() {
-        // The cache lookup below is subscribed to again later, for example once the lock is acquired. Only the first
-        // subscription reads the cache. Further reads would be redundant, because the load itself checks the cache
-        // first.
+        // Read the cache only on the first subscription, and report a miss on later ones. locks.singleFlight subscribes
+        // to this lookup again, for example after it has acquired the lock. A second read would be wasted: the next
+        // step is Cache.retrieve(key, loader), which checks the cache itself.
         AtomicBoolean lookedUp = new AtomicBoolean();
         return joinFlight(1, options, Mono.defer(() -> lookedUp.getAndSet(true) ? Mono.empty() : lookUpInCache()));
     }

@@ -51,8 +51,9 @@ final class SingleFlightCacheSelector {
         Cache target = cache.getClass() == TransactionAwareCacheDecorator.class
                 ? ((TransactionAwareCacheDecorator) cache).getTargetCache() : cache;
         Runnable onUnfixedKey = named ? () -> { } : () -> warnOfThreadLocalKeys(name, target);
-        // Both wrappers are ordinary classes, because a proxy cannot intercept a cache's final methods. The wrapper of
-        // a plain RedisCache extends RedisCache, because Actuator chooses a cache's meters by its class.
+        // Wrap the cache in a handwritten class, because a generated proxy could not intercept final methods. If the
+        // cache's class is exactly RedisCache, use a wrapper that extends RedisCache. Actuator chooses a cache's
+        // metrics by its class, and would otherwise not publish the Redis cache metrics.
         if (target.getClass() != RedisCache.class) {
             return new SingleFlightCacheDecorator(cache, loads, onUnfixedKey);
         }

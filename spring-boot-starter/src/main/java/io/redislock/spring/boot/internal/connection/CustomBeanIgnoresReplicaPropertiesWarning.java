@@ -10,10 +10,12 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 
 /**
  * Warns at startup if an application's own {@code ReactiveRedisLocks} bean ignores {@code redislock.replicas} or
- * {@code redislock.connected-replicas}. The starter does not apply its properties to such a bean. Without the warning,
- * the mistake would show only when a failover loses a lock.
+ * {@code redislock.connected-replicas}. Both properties make a lock wait for Redis replicas, but the starter applies
+ * them only to the bean that it creates itself. Without the warning, the mistake would show only when a failover loses
+ * a lock.
  *
- * <p>If the bean cannot support the property at all, startup fails instead.
+ * <p>Some beans cannot wait for replicas in any configuration, such as a bean that uses Redlock. With such a bean,
+ * setting either property fails the startup.
  */
 public record CustomBeanIgnoresReplicaPropertiesWarning(int replicas, boolean connectedReplicas,
         ObjectProvider<ReactiveRedisLocks> locks)

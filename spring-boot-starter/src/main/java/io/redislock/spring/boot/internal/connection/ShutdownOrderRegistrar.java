@@ -26,9 +26,12 @@ import org.springframework.data.redis.connection.RedisConnectionFactory;
  * beans. So this class adds bean dependencies. Before Spring stops a bean, it stops all beans that depend on that bean,
  * whatever their phase.
  *
- * <p>The locks are made to depend on the factories. Application beans that inject the locks, and some that use them
- * indirectly, are made to depend on the locks. The remaining beans are not stopped early, because code under a lock may
- * still need them.
+ * <p>This class makes the locks depend on the factories. It also makes the beans of step 1 depend on the locks, so that
+ * Spring stops those beans first. Examples are a bean that injects the locks, and a message listener that calls a
+ * {@code @Locked} service.
+ *
+ * <p>This class does not simply make every bean depend on the locks. Spring would then stop every bean before the
+ * locks, including the beans that the code under a lock still needs.
  *
  * @param locksBeanName the name of the locks bean
  */
@@ -40,11 +43,12 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
             "org.springframework.http.client.ReactorResourceFactory";
 
     /**
-     * Makes the locks depend on their own Redis connection factory, so that Spring stops the locks first.
+     * Makes the {@code ReactiveRedisLocks} bean depend on its own Redis connection factory. Spring then stops that bean
+     * before the factory closes its connections.
      *
-     * <p>This dependency is added at startup, because the registrar's shutdown callback could come too late. Spring
-     * stops a bean's dependents before the bean itself. So a factory that depends on a bean in the first shutdown phase
-     * may stop before that callback runs.
+     * <p>Call this method at startup. The other shutdown dependencies are added by {@link #stop()}, which runs in the
+     * first phase of the shutdown. That could be too late here, because Spring may stop the factory even earlier in
+     * that phase. This happens if the factory depends on a bean of that phase, since Spring stops dependents first.
      */
     public static void registerDependencyOnFactory(ConfigurableListableBeanFactory beans,
             RedisConnectionFactory locksFactory) {
@@ -61,9 +65,12 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
     }
 
     /**
-     * Adds the bean dependencies that determine the shutdown order. They are added only now, as shutdown begins,
-     * because Spring destroys a bean's dependents along with the bean. If they existed earlier, destroying an unrelated
-     * connection factory would also destroy the locks and their users.
+     * Sets the shutdown order by adding bean dependencies. For example, this method makes the
+     * {@code ReactiveRedisLocks} bean depend on every Redis connection factory.
+     *
+     * <p>Adding these dependencies at startup would be harmful, because Spring destroys a bean's dependents along with
+     * the bean. A running application may destroy a factory that it uses for another purpose. Spring would then also
+     * destroy the {@code ReactiveRedisLocks} bean and all beans that use it.
      */
     @Override
     public void stop() {
@@ -89,17 +96,24 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         List<String> lockUsers = new ArrayList<>(graph.findSingletonNames(ShutdownOrderRegistrar::hasLockedMethods));
         lockUsers.add(locksBeanName);
         int phase = graph.lifecyclePhase(LocksLifecycle.BEAN_NAME);
-        // Consider only the beans of the locks' phase that are defined before the locks. Spring normally stops these
-        // beans first. But the locks depend on the connection factories, and so stop as soon as Spring reaches a
-        // factory, possibly ahead of these beans.
+        // Within a shutdown phase, Spring stops beans in the order of their definitions, but stops a bean's dependents
+        // first. The ReactiveRedisLocks bean depends on the connection factories, so it stops as soon as Spring reaches
+        // a factory. It can thus stop ahead of beans that are defined before it in its phase, and that still need
+        // locks. So examine only those beans.
         return graph.lifecycleBeansByDescendingPhase().stream().filter(bean -> graph.lifecyclePhase(bean) == phase)
                 .takeWhile(bean -> !isLocksBean(bean))
                 .filter(bean -> isLockCallerUnneededByWork(graph, bean, lockUsers)).toList();
     }
 
     /**
-     * Returns whether the bean may take locks through other beans, and is safe to stop while code under a lock is still
-     * running. Stopping is safe if no other bean that may take locks depends on this bean.
+     * Returns whether the bean uses locks indirectly, and can safely be stopped while code is still running under a
+     * lock. Both of these conditions must hold:
+     * <ul>
+     * <li>The bean depends on one of {@code lockUsers}, directly or through other beans. So it might call code that
+     *     takes a lock.
+     * <li>No bean with its own access to locks depends on this bean. Such a bean could be running under a lock, and
+     *     would then call a bean that has already stopped.
+     * </ul>
      *
      * @param lockUsers the {@code ReactiveRedisLocks} bean and the beans with {@code @Locked} methods. The result is
      *     false for each of them.
@@ -109,22 +123,29 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         return !lockUsers.contains(bean)
                 && !Collections.disjoint(otherUsers, List.of(beans.getDependenciesForBean(bean)))
                 && graph.withTransitiveDependents(List.of(bean), any -> true).stream()
-                        // A prototype, scoped bean or factory bean cannot be checked for @Locked methods here. If such
-                        // a bean depends on this bean, stopping early counts as unsafe.
+                        // The given bean must not stop while a @Locked method of a dependent bean might still call it.
+                        // A dependent that is a prototype, scoped bean or factory bean cannot be checked for such
+                        // methods here. So assume that it has some, and return false.
                         .allMatch(dependent -> graph.isPlainSingleton(dependent) && !otherUsers.contains(dependent));
     }
 
     /**
-     * Makes the locks bean depend on each {@code ReactorResourceFactory} in its lifecycle phase, so that Spring stops
-     * the locks first. Code that is finishing under a lock may still need the factory's {@code WebClient} connections.
+     * Makes Spring stop the {@code ReactiveRedisLocks} bean before each {@code ReactorResourceFactory} that has the
+     * same lifecycle phase. Code that is finishing under a lock may still need the factory's {@code WebClient}
+     * connections.
      *
-     * @return the beans that used to stop before the locks, but that the locks now overtake by stopping ahead of a
-     *     factory. The caller makes these beans depend on the locks, so that they stop earlier still.
+     * <p>This method declares the locks bean a dependent of each factory. Spring then stops the locks bean as soon as
+     * it reaches a factory in its shutdown order. As a side effect, the locks bean also moves ahead of the beans that
+     * stood between the factory and itself.
+     *
+     * @return the beans that used to stop before the locks bean, and would now stop after it. The caller must restore
+     *     their order, because they may take a lock while they stop.
      */
     private List<String> orderLocksBeforeHttpResources(BeanDependencyGraph graph) {
         List<String> overtaken = new ArrayList<>(findBeansStoppedBeforeLocks(graph));
-        // Leave out the factories of an earlier shutdown phase. Depending on such a factory would close the locks in
-        // that phase, while the phase's other beans are still stopping.
+        // Make the ReactiveRedisLocks bean a dependent only of the factories in its own shutdown phase. Spring stops a
+        // factory's dependents just before the factory. A factory of an earlier phase would thus close the locks in
+        // that phase, while other beans that may need locks are still stopping.
         graph.findSingletonNames(ShutdownOrderRegistrar::isReactorResourceFactory).stream()
                 .filter(factory -> graph.lifecyclePhase(factory) == graph.lifecyclePhase(LocksLifecycle.BEAN_NAME))
                 .forEach(factory -> beans.registerDependentBean(factory, LocksLifecycle.BEAN_NAME));
