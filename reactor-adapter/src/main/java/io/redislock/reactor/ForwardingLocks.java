@@ -29,11 +29,15 @@ import reactor.core.publisher.Mono;
  * <p><b>Keys.</b> A subclass that changes keys must do so in {@link #take}, {@link #release}, {@link #extend},
  * {@link #query}, {@link #inspect} and {@link #revoke} too.
  *
- * <p><b>Single flight.</b> By default, concurrent callers of {@code singleFlight} that find no value take the lock one
- * after another, and each repeats the lookup. To let them share one computation, override {@link #singleFlight(String,
- * LockOptions, Mono, Function)} and forward it to the {@link #delegate()}. This bypasses your {@code acquireOrFail}, so
- * make the same changes to the key and options in both overrides. For example, if only {@code acquireOrFail} adds the
- * tenant to the key, tenants get each other's values.
+ * <p><b>Single flight.</b> {@code singleFlight} looks a value up, for example in a cache, and computes a missing value
+ * under a lock. The library normally lets concurrent callers for a key share one computation. This class does not
+ * forward {@code singleFlight}, so its callers share nothing. Each caller that finds no value takes the lock
+ * separately, and then looks the value up again.
+ *
+ * <p>To restore the sharing, override {@link #singleFlight(String, LockOptions, Mono, Function)} and forward it to the
+ * {@link #delegate()}. The forwarded call bypasses your {@code acquireOrFail}, so make the same changes to the key and
+ * options in both overrides. For example, if only {@code acquireOrFail} adds the tenant to the key, tenants get each
+ * other's values.
  */
 public abstract class ForwardingLocks implements ReactiveRedisLocks {
 

@@ -110,9 +110,10 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineHooks engine, Sh
                 error -> error instanceof LockUnavailableException && shutdown.mustRejectAcquisition(false), error -> {
                     Mono<RedisLock> rejection = shutdown.failAfterLeaderTerm(term, error);
                     if (multiKeyPart != null) {
-                        // Shutdown has rejected one key of a multi-key call, so release the call's other keys now. The
-                        // call itself fails only when the leadership ends. Keeping those keys until then would hold up
-                        // the shutdown.
+                        // An elected leader has requested several keys in one call, and shutdown has rejected one key.
+                        // The error is delayed until the leader steps down, because it would cancel the leader's other
+                        // running tasks. Release the call's other keys now, or shutdown would have to wait for them
+                        // during that delay.
                         multiKeyPart.releaseAllAndAbort(rejection);
                     }
                     return UsingWhenLockTracker.abortEnclosingAcquisitions(context, rejection);

@@ -47,8 +47,9 @@ final class CompositeLock implements RedisLock, WorkContext {
      */
     static Mono<Boolean> runOnAllParts(List<RedisLock> parts, Function<RedisLock, Mono<Boolean>> command) {
         List<Mono<Boolean>> commands = parts.stream().map(command).toList();
-        // Start the commands from the last lock to the first, without waiting for replies. A competing caller waits for
-        // the first key. When that key is released, the caller therefore finds the other keys already free.
+        // Go from the last lock to the first, without waiting for replies. The order matters for a release. A competing
+        // caller acquires the same keys from first to last, so it is waiting for the first key. If that key were
+        // released first, the caller could wake up and find the other keys still locked.
         return Mono.defer(() -> Flux.range(1, commands.size())
                 .flatMap(fromEnd -> commands.get(commands.size() - fromEnd).materialize(), Integer.MAX_VALUE, 1)
                 .collectList()

@@ -36,8 +36,8 @@ import reactor.util.context.ContextView;
  * Acquires the locks of several keys, either all or none, for one call such as {@code withLocks}. The acquisition of a
  * single key is called a part.
  *
- * <p>To prevent deadlocks, the keys are sorted in their natural order, and a call never waits for a key while it holds
- * a later one. Do not change this order: other processes and other versions of the library rely on it.
+ * <p>To prevent deadlocks, every call sorts its keys in their natural order. A call never waits for a key while it
+ * holds a key that sorts later. Do not change this order: other processes and other versions of the library rely on it.
  *
  * <p>The call first acquires only the first key. Competing calls for the same keys therefore wait at that key, and
  * leave the other keys free. The call then requests all other keys in parallel. If one of them is busy, the call
@@ -49,17 +49,19 @@ import reactor.util.context.ContextView;
  *   c                requested -- held, released     requested -- held: all held
  * </pre>
  *
- * <p>The call requests the keys one at a time instead in two cases:
+ * <p>In two cases, the call requests the keys one at a time instead of in parallel:
  * <ul>
- * <li>The call's time limit for waiting is nearly used up. With parallel requests, two calls can each get some of the
- *     keys, which takes a few round trips to resolve.
- * <li>The process is under high load: thousands of lock calls are unfinished, or half of the configured maximum
- *     ({@code maxPending}).
+ * <li>The call has little waiting time left. With parallel requests, two competing calls can each get some of the keys.
+ *     Resolving that conflict takes a few round trips, and the call could time out meanwhile.
+ * <li>The process is under high load. The load counts as high when the number of unfinished lock calls reaches several
+ *     thousand, or reaches half of the limit {@code maxPending}.
  * </ul>
  *
  * <p>Three things can go wrong before all keys are held:
  * <ul>
- * <li>The request for a key fails. The call fails with that error, but only once it holds all earlier keys.
+ * <li>The request for a key fails. The call first awaits the results for the earlier keys. If an earlier key is busy,
+ *     the call ignores the error, because it will request all later keys again anyway. If it gets all earlier keys, the
+ *     call releases them and fails with the error.
  * <li>A key is lost, for example by expiring. The call releases that key and the later ones, and acquires them again.
  * <li>A key is revoked (taken from its holder on purpose). The call fails.
  * </ul>
@@ -274,9 +276,10 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         public void attachEngine(EngineHooks engine) {
             servedByEngine = true;
             budget.startClock(engine.time());
-            // Allow parallel requests only now that a request has reached the library's real implementation. Unlike a
-            // mock, that implementation reports busy keys. Without those reports, this call could hold one key while it
-            // waits for an earlier key in the sort order, and deadlock.
+            // The request has reached the library's real implementation rather than a mock, so keys may now be
+            // requested in parallel. Parallel requests are safe only because the real implementation reports each busy
+            // key. On such a report, this call releases the keys that sort after the busy key. Otherwise two calls
+            // could each hold a key that the other waits for.
             spareCallCapacity = engine.spareCallCapacity();
         }
 

@@ -74,9 +74,10 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
         @Override
         public void onNext(RedisLock emitted) {
             if (!tryClaimOutcome()) {
-                // This lock has arrived after usingWhen ended, for example by a cancellation, so release it here. On
-                // ending, usingWhen releases only the library's own lock objects that were acquired for it. The
-                // application may instead have emitted a wrapper, or an older lock for usingWhen to take over.
+                // The application's Mono has emitted a lock after RedisLock.usingWhen ended, for example by a
+                // cancellation. Release the lock here, or it could leak. The cleanup of usingWhen covers only the locks
+                // that the library granted to this subscription. The Mono may have emitted a different object: its own
+                // wrapper around a lock, or a lock that the application acquired earlier.
                 Mono.defer(emitted::release).subscribe(null, null, null, actual.currentContext());
                 return;
             }

@@ -40,11 +40,11 @@ import reactor.util.context.ContextView;
  * for the lock from the first try, which is still being renewed. Endless retries would keep every process from getting
  * the key. The tracker cannot just release that lock, because a parallel branch may still need it. Instead:
  * <ol>
- * <li>When the lock first blocks an acquisition, the tracker logs a warning and notes the time.
- * <li>From that time, the tracker tolerates retries for as long as the lock's {@code expiry} option.
- * <li>If yet another acquisition then starts and is blocked by the lock, {@code usingWhen} releases its locks and
- *     fails. An acquisition that merely keeps waiting does not cause this failure, because a long wait may be
- *     intentional.
+ * <li>When the held lock first blocks a retry, the tracker logs a warning and starts a grace period. The length of that
+ *     period is the lock's {@code expiry} option.
+ * <li>During the grace period, the tracker lets further retries wait for the lock.
+ * <li>After the grace period, the next new retry that finds the lock busy makes {@code usingWhen} release its locks and
+ *     fail. A retry that was already waiting does not cause this failure, because one long wait may be intentional.
  * </ol>
  *
  * <p>This object's monitor guards the recorded locks. No application code runs under it.
@@ -136,11 +136,13 @@ public final class UsingWhenLockTracker {
     }
 
     /**
-     * Disposes of a resource after this {@code usingWhen} has released its locks, or at once if it has already ended.
+     * Registers a cleanup action that runs after this {@code RedisLock.usingWhen} has released its locks. If
+     * {@code usingWhen} has already ended, the action runs at once.
      *
-     * <p>A wrapper around a {@code RedisLock} registers its cleanup here. An operator such as {@code timeout} may
-     * discard the wrapper. {@code usingWhen} then releases the underlying lock directly, so the wrapper's
-     * {@code release} method never runs.
+     * <p>A wrapper around a lock, such as one that records metrics, normally cleans up in its own {@code release}
+     * method. But the wrapper may never reach {@code usingWhen}: for example, a {@code timeout} operator drops a value
+     * that arrives too late. {@code usingWhen} still releases the lock inside, which the library has recorded
+     * separately. That release bypasses the wrapper, so the wrapper registers its cleanup here too.
      */
     public void disposeAfterRelease(Disposable disposable) {
         synchronized (this) {
@@ -154,13 +156,15 @@ public final class UsingWhenLockTracker {
     }
 
     /**
-     * Cancels the acquisition of every surrounding {@code RedisLock.usingWhen}, and releases its locks now.
+     * Aborts every {@code RedisLock.usingWhen} that is waiting for a lock call which shutdown has rejected. The first
+     * argument of {@code usingWhen} is a {@code Mono} that may acquire several locks in a row. This method cancels that
+     * {@code Mono} and releases the locks that it has acquired so far.
      *
-     * <p>This method is called when shutdown rejects a lock call inside {@code whileLeader}. That call's error is held
-     * back until the leadership ends, because an immediate error would cancel the leader's other jobs. Keeping the
-     * locks for that long would hold up the shutdown.
+     * <p>This is needed inside {@code whileLeader}. There, the rejected call fails only when the leadership ends,
+     * because an immediate error would cancel everything else that the leader is running. Without this method,
+     * {@code usingWhen} would keep its locks until then, and hold up the shutdown.
      *
-     * @param rejection signals the held-back error, with which each {@code usingWhen} then fails
+     * @param rejection signals the delayed error, with which each {@code usingWhen} then fails
      * @return {@code rejection}, unchanged
      */
     public static <T> Mono<T> abortEnclosingAcquisitions(ContextView jobContext, Mono<T> rejection) {
@@ -209,9 +213,10 @@ public final class UsingWhenLockTracker {
 
     private void warnOrAbortOnSelfDeadlock(TrackedLock blocking, String key, boolean isFirstBusy, long nowNanos) {
         Duration blockingTime = measureSelfDeadlockDuration(blocking, nowNanos);
-        // Give up once the self-deadlock has lasted as long as the held lock's expiry option, or retries could keep it
-        // going forever. Give up only when a new acquisition starts to wait, because a single long wait may be
-        // intentional.
+        // A request is waiting for a lock that its own usingWhen holds, and retries could keep this deadlock going
+        // forever. So make usingWhen release its locks and fail if both of these are true:
+        // - The deadlock has lasted for at least the held lock's configured expiry.
+        // - The request has only just begun to wait, as a retry does. One long wait may be intentional.
         if (isFirstBusy && blockingTime.compareTo(blocking.grant.options().expiry()) >= 0) {
             abortAcquisition.accept(Mono.error(() ->
                     new IllegalStateException("RedisLock.usingWhen has given up and released "
@@ -301,15 +306,20 @@ public final class UsingWhenLockTracker {
         if (others.isEmpty() && toDispose.isEmpty()) {
             return firstRelease;
         }
-        // Remove the WorkEnd entry from the Reactor context. That entry tells a release that the work has just ended on
-        // the current thread, so the lock may go straight to a waiting local call. These releases, however, may run
-        // later on another thread.
+        // A WorkEnd entry in the Reactor context lets a release pass its lock directly to a waiting call in this
+        // process. The release first lets the current thread finish its task, because a doFinally of the application
+        // may still run there. The releases in otherReleases may start on a different thread, and would then wait for
+        // the wrong thread. So remove the entry, or the next holder could start while that doFinally is still running.
         Mono<Boolean> otherReleases = CompositeLock.runOnAllParts(others, RedisLock::release)
                 .contextWrite(context -> context.delete(WorkEnd.class));
         Mono<Signal<Boolean>> outcome = firstRelease.materialize().cache();
-        // The emitted lock may be a wrapper whose release() first does something that needs the locks to be held. So if
-        // no underlying lock has been released yet, wait for the wrapper's release() to end. Otherwise release the
-        // remaining locks at once, because they could expire during a needless wait and be reported as lost.
+        // The application's Mono may have acquired several locks and given usingWhen one wrapper around them. The
+        // wrapper's release() starts first, and may have a last task to do under the locks before it releases any.
+        // There are two cases:
+        // - No lock has been released yet. That task may still be running, so wait for release() to end before
+        //   releasing the remaining locks.
+        // - A lock has been released, so that task is over. Release the remaining locks at once, or they could expire
+        //   during a needless wait and be reported as lost.
         Mono<Boolean> orderedOtherReleases =
                 Mono.defer(() -> held.stream().anyMatch(UndecoratedGrantedLock::isReleasedByHolder) ? otherReleases
                         : outcome.then(otherReleases));

@@ -105,8 +105,10 @@ final class FlightCaller<T> {
      */
     void finishWith(Mono<T> outcome) {
         waitResources.dispose();
-        // Do not rely on the library moving deliveries to another thread once an event loop has spent too long in
-        // application code. The library does not check that time between callers that share one result.
+        // Always pass the result to the subscriber on another thread. For other calls, the library leaves the event
+        // loop only if application code has already used too much of the loop's time. Here, many subscribers get one
+        // result, and the library would not repeat that check before each subscriber. Together they could stall the
+        // loop.
         flightRegistry.signals.deliverOnOtherThread(() -> sink.success(outcome));
     }
 }

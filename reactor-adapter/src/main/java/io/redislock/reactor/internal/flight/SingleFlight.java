@@ -112,9 +112,9 @@ public final class SingleFlight {
     }
 
     /**
-     * Passes {@code call} the callbacks with which decorators of {@code ReactiveRedisLocks} customize one
-     * {@code singleFlight} call, for example to observe its lock acquisition. This method reads the callbacks from the
-     * Reactor context and removes them there. Otherwise a nested {@code singleFlight} would apply them too.
+     * Takes the decorators' callbacks out of the Reactor context, and runs the given function with them. A decorator of
+     * {@code ReactiveRedisLocks} stores such callbacks to customize one {@code singleFlight}, for example to observe
+     * its lock acquisition. If the callbacks stayed in the context, a nested {@code singleFlight} would apply them too.
      */
     private static <T> Mono<T> callWithDecoratorHooksFromContext(Function<LocksDecoratorHooks, Mono<T>> call) {
         return Mono.deferContextual(context -> call.apply(LocksDecoratorHooks.of(context))

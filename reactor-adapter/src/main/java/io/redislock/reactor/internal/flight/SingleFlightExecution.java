@@ -100,15 +100,16 @@ final class SingleFlightExecution<T> {
     }
 
     private void acquireAndLoad(LockOptions options, Context context, Consumer<Throwable> onError) {
-        // The current thread may be running one caller's blocking function under another lock, which a thread-local
-        // records. Clear that thread-local while subscribing. Otherwise the computation, which all callers share, would
-        // count as part of that one function.
+        // One caller may have called singleFlight from blocking code that holds another lock. A thread-local then marks
+        // every lock call on this thread as nested in that outer lock. Clear the thread-local while subscribing.
+        // Otherwise the computation, which all callers share, would be tied to that one caller's lock and could end
+        // with it.
         BlockingWorkThreadMarker blockedThread = BlockingWorkThreadMarker.swapCurrent(null);
         try {
             if (!isClosedToNewCallers()) {
-                // If the first caller is a blocking function, its thread is blocked until the result arrives. The
-                // Reactor context deliberately still names that thread, so that the computation's tasks are not queued
-                // on it.
+                // The caller that started this computation may be blocking its thread until the result arrives. The
+                // Reactor context records that thread, so subscribe with that entry intact. The library then keeps the
+                // computation's tasks off the blocked thread, where they would never run.
                 subscriptions.add(lockRunner.withLock(options, this::loadUnderLock).singleOptional()
                         .subscribe(value -> finishAllCallers(caller -> Mono.justOrEmpty(value)), onError, null,
                                 context));
@@ -135,17 +136,21 @@ final class SingleFlightExecution<T> {
     }
 
     /**
-     * Handles a failure of the one {@code withLock} that runs on behalf of all callers of a {@code singleFlight}.
-     * Normally, all callers fail. If the lock was merely unavailable, callers that already hold another lock may get a
-     * second try.
+     * Handles a failure of the {@code withLock} that all callers of a {@code singleFlight} share. Normally, all callers
+     * fail.
      *
-     * @param nested whether the failed request was made for a caller that already holds another lock
+     * <p>The exception is a {@code LockUnavailableException} before the lock was acquired. During shutdown or overload,
+     * the library favors requests from code that already holds another lock, so that this code can finish. If the
+     * failed request did not have that advantage, this method repeats it for the callers that hold another lock. Only
+     * the other callers fail.
+     *
+     * @param nested whether the failed request was already made for a caller that holds another lock. If so, the
+     *     request is not repeated.
      */
     private void failCallersOrRetryForNested(Throwable failure, boolean nested) {
         if (failure instanceof LockUnavailableException && lock == null && !nested) {
-            // The library may have rejected the request because it is closing or overloaded. In both states, it may
-            // still accept requests from code that already holds a lock. So request the lock again for such callers,
-            // and fail only the others.
+            // The library may have rejected the request because it is closing or overloaded. It may still accept a
+            // request from code that already holds a lock, so try again for such callers only.
             dismissCallersAndReacquireForRest(caller -> !caller.isCalledFromLockedWork(), errorPerCaller(failure));
         } else {
             failAllCallers(failure);
@@ -208,9 +213,9 @@ final class SingleFlightExecution<T> {
 
     private void failAllCallers(Throwable failure) {
         RedisLock held = lock;
-        // If the lock had been acquired but all callers have left, log the error so that it is not missed. Spring cache
-        // loads log no error here at all. Their error may only mean that the lock was lost, and such a load simply
-        // continues without the lock.
+        // If the error came after the lock was acquired and no caller is left to receive it, log it so that it is not
+        // missed. Do not log it for a method that Spring caches. There, the error may only report that the lock was
+        // lost, which is harmless: the method itself keeps running without the lock.
         if (!finishAllCallers(errorPerCaller(failure)) && held != null
                 && !ExpectedLockDeletionMarker.isMarked(firstCaller.context())) {
             GuardedWork.logUnawaited(held, failure);
@@ -226,9 +231,10 @@ final class SingleFlightExecution<T> {
      * passing it to {@code onError}.
      */
     private Function<FlightCaller<T>, Mono<T>> errorPerCaller(Throwable failure) {
-        // Copy the error before the first caller gets the original. If that caller runs inside an outer withLock, the
-        // original may get marked as a failure of the outer work. The other callers must not inherit that mark, because
-        // it would disable their fallbacks for an unavailable lock.
+        // Copy the error before any caller gets the original. When an exception passes through a caller's outer
+        // withLock, the library permanently marks that exception object as thrown by the code under the lock. Fallbacks
+        // for an unavailable lock ignore marked exceptions. If the other callers got the marked object, their fallbacks
+        // would not run.
         Throwable template = FlightErrorCopier.copyForOtherCaller(failure);
         return caller -> Mono.<T>error(() -> caller == firstCaller ? failure
                 : FlightErrorCopier.copyForOtherCaller(template)).hide();

@@ -69,8 +69,9 @@ final class AggregatedWarning {
     synchronized void logSummaryAndStopTimer() {
         timer.dispose();
         logSummary();
-        // The next warning is still logged normally. All warnings after that are logged only at debug level, because
-        // the stopped timer never ends their suppression.
+        // Let one more warning through after closing. As usual, that warning starts a quiet period in which repeats are
+        // logged only at debug level. The timer would normally end the quiet period, but the timer is now stopped, so
+        // the period lasts forever.
         aggregating = false;
     }
 }
