@@ -154,7 +154,8 @@ public class InMemoryRedisSession {
     }
 
     /**
-     * Returns the leases that readers or semaphore permits hold on a Redis key, or a new, empty set if the key is free.
+     * Returns the object that lists the holders of a read lock or a semaphore on a Redis key. If the key is free,
+     * returns a new object without holders.
      *
      * @param key the Redis key's name, together with the kind of lock that is requested
      * @return {@code null} if the request is for an exclusive lock, or if a different kind of lock is held

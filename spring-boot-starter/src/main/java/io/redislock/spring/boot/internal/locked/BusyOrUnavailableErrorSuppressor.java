@@ -43,16 +43,20 @@ final class BusyOrUnavailableErrorSuppressor {
     }
 
     /**
-     * Returns a factory for the predicate that selects which errors become an empty result.
+     * Returns a factory for the predicate that selects which errors of a locked method become an empty result.
      *
-     * <p>The predicate depends on whether Spring's scheduler runs the job, which only the call stack shows. So call
-     * this method on the thread that calls the locked method. Apply the factory on the thread that subscribes to the
-     * result.
+     * <p>The predicate hides more errors if Spring's {@code @Scheduled} support both calls the locked method and
+     * subscribes to its result. Only the call stack shows this, so the stack is inspected twice:
+     * <ol>
+     * <li>This method checks the caller. Call it on the thread that calls the locked method.
+     * <li>The factory checks the subscriber. Apply it on the thread that subscribes.
+     * </ol>
      */
     Function<ContextView, Predicate<Throwable>> createSuppressedErrorPredicateFactory() {
         boolean calledByScheduler = scheduled && isCalledByScheduler();
-        // Suppress "Redis is unavailable" only if the scheduler both called the job and subscribed to its result. Any
-        // other caller or subscriber may need the error, for a fallback or a retry.
+        // Hide repeated "Redis is unavailable" errors only if Spring's @Scheduled support both called the locked method
+        // and subscribed to its result. Spring would merely log those errors. Any other caller or subscriber may need
+        // them to trigger a fallback or a retry.
         return context -> calledByScheduler && isCalledByScheduler()
                 ? busy().or(unavailable().and(error -> trySuppressRepeatedError(error, context)))
                 : busy();

@@ -64,8 +64,9 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
     public boolean canConvert(@Nullable TypeDescriptor source, TypeDescriptor target) {
         if (source != null && target.getType() == String.class
                 && !(hasSingletonListLiteral && List.class.isAssignableFrom(source.getType()))) {
-            // Remember that SpEL may turn this type into text. If the type has no converter, SpEL calls toString()
-            // directly, so convertValue never sees the type.
+            // SpEL is checking whether it can turn a value of this type into text. Record the type, so that the lock
+            // key can later be checked for unsuitable values. Recording only in convertValue would miss types without a
+            // converter, because SpEL calls their toString() directly.
             convertedTypes.add(source.getType());
         }
         return STANDARD_CONVERTER.canConvert(source, target);
@@ -167,9 +168,11 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
      * explains why such a key is a mistake.
      */
     List<Field> findBoxedValueClassFields(List<String> keys) {
-        // Skip the search of the arguments if nothing suggests that a key contains a Kotlin value class. There are two
-        // signs: SpEL has converted such a class to text, or a key has a parenthesis, as in "AccountId(v=7)". An
-        // explicit toString() call leaves only the second sign.
+        // The code below searches the locked method's arguments for Kotlin value classes that appear in a lock key.
+        // Most calls can skip that search. It is needed only in two cases:
+        // - SpEL has converted a value class to text while it built a key.
+        // - A key contains a parenthesis, as in "AccountId(v=7)". This catches a key expression that calls toString()
+        //   itself, so that SpEL has nothing to convert.
         if (!KotlinValueClassBox.anyKeyContainsParenthesis(keys)
                 && !anyConvertedTypeMatches(KotlinValueClassBox::isValueClass)) {
             return List.of();

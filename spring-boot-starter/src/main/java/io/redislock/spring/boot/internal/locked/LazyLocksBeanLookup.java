@@ -85,8 +85,9 @@ final class LazyLocksBeanLookup {
     }
 
     /**
-     * Subscribes to the {@code Flux} only once it can fetch the locks bean without blocking an event loop. There is a
-     * delay only during startup, when another thread may first have to create that bean.
+     * Delays the subscription to {@code call} until the {@link ReactiveRedisLocks} bean is available. During startup,
+     * that bean may not exist yet, and creating it would block the subscribing thread, which may be an event loop.
+     * After startup, there is no delay.
      */
     <T> Flux<T> deferUntilBeanAvailable(Flux<T> call) {
         return startupThread == null ? call : Flux.defer(() -> canLookUpOnCurrentThread() ? call

@@ -58,8 +58,10 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
         List<Object> chain = new ArrayList<>(advice.subList(0, lockIndex));
         chain.add(locked);
         chain.addAll(insertContextAndCancellationBridges(advice.subList(lockIndex + 1, advice.size())));
-        // One outermost interceptor runs the whole chain, so that a repeated proceed() takes the lock again. An advisor
-        // could not add this interceptor, because advice that is added later might end up outside it.
+        // Advice that runs before the lock, such as method security, may call proceed() twice. Spring runs each
+        // interceptor only once per call, so the second proceed() would run the method without the lock. To prevent
+        // that, give Spring a single interceptor that runs the chain itself. There, every proceed() runs all the
+        // remaining advice, including the lock.
         return List.of(new RepeatableChainInterceptor(type, chain));
     }
 
@@ -98,6 +100,11 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
         return index < advice.size() && !(advice.get(index) instanceof LockHoldingTransactionInterceptor);
     }
 
+    /**
+     * Runs all the advice of a locked method, and lets each advice call {@code proceed()} repeatedly without skipping
+     * the lock. This works only for advice inside this interceptor, so it must be the outermost one. It is not
+     * registered as an ordinary advisor, because an advisor that is added later could end up outside it.
+     */
     private record RepeatableChainInterceptor(Class<?> type, List<Object> chain) implements MethodInterceptor {
 
         @Override

@@ -28,8 +28,9 @@ public record LockedAdviceChainFactoryInstaller(int order)
     }
 
     /**
-     * Installs the factory that builds lock-aware advice chains in the proxy of a bean with a circular reference.
-     * Spring creates such a proxy early, and does not pass it to {@link #postProcessAfterInitialization}.
+     * Gives the proxy of a bean with a circular reference the same setup for locks and transactions as any other proxy.
+     * Spring creates such a proxy early, and never passes it to {@link #postProcessAfterInitialization}, where that
+     * setup normally happens.
      */
     @Override
     public Object getEarlyBeanReference(Object bean, String beanName) {

@@ -100,9 +100,10 @@ record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutin
                 () -> describeMethod() + " returned null");
         Flow<Object> bridged = FlowFluxConverter.toFlow(call.runInCallerContext(context ->
                 FlowFluxConverter.toFlux(() -> flow, context)));
-        // The lock's release waits only for coroutines that this library has started for the locked method. Advice,
-        // such as transaction advice, may start a separate coroutine to collect the flow. In that case, collect through
-        // "bridged", which runs the flow in a coroutine that the release waits for.
+        // The locked method has returned a Kotlin Flow, and the lock must stay held while that flow is being collected.
+        // But the release waits only for coroutines that this library has started. Other advice, such as transaction
+        // advice, may collect the flow in a coroutine of its own. In that case, run the flow in a new coroutine of this
+        // library, and relay its elements to the advice.
         return (collector, next) -> LockedCoroutineRun.isPresentIn(next.getContext())
                 ? flow.collect(collector::emit, next) : bridged.collect(collector, next);
     }

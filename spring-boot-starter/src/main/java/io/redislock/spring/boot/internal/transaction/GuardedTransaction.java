@@ -31,46 +31,39 @@ import reactor.util.context.ContextView;
  * One subscription to a transactional method that runs under a lock. It keeps the lock from being released until the
  * transaction has ended.
  *
- * <p><b>The problem.</b> After a cancel, the lock must stay held until the rollback has ended. But Spring signals
- * nothing after a cancel. Even {@code afterCompletion} is skipped if the cancel arrives while the transaction is
- * beginning, or is suspended by {@code REQUIRES_NEW}.
+ * <p><b>The problem.</b> When the caller cancels, Spring rolls the transaction back, and the lock must stay held until
+ * that rollback has ended. But a cancelled publisher sends no further signal, so it does not report that end. Spring's
+ * {@code afterCompletion} callback is not reliable either. Spring skips it if the transaction is still beginning at the
+ * time of the cancel. Spring also skips it if a {@code REQUIRES_NEW} call has suspended the transaction.
  *
- * <p><b>The design.</b> The cancel bypasses Spring and goes directly to the method. Spring sees only a method that
- * fails, so it rolls back and signals the end as usual. A commit that has already begun is finished.
+ * <p><b>The design.</b> This class puts one wrapper outside Spring's transaction advice, and another around the method.
+ * The outer wrapper passes a cancel directly to the inner wrapper, which cancels the method and emits an error. Spring
+ * sees only a method that fails, so it rolls back and signals the end as usual. If Spring has already begun to commit,
+ * the cancel does not interrupt that commit.
  *
  * <pre>
  *   caller --- holdLockUntilTransactionEnds() --- Spring's advice --- wrapBodyToFailOnCancel() --- method
  *                     '---------------------------- cancel ----------------------------^
  * </pre>
  *
- * <p><b>Terms.</b>
- * <ul>
- * <li>The <i>body</i> is the run of the method itself. A cancelled or failed body may keep running for a moment. It has
- *     <i>stopped</i> once {@code subscribe()} on its publisher has returned and its coroutines have ended.
- * <li>A transactional call inside the body is a <i>child</i>, and this object is its <i>parent</i>.
- * <li>A call has <i>joined</i> if it runs in its caller's transaction. Such a call does not end the transaction.
- * <li>A transaction is <i>actual</i> if the database has begun one. With {@code NOT_SUPPORTED}, for example, it has
- *     not.
- * <li><i>Synchronizations</i> are Spring's callbacks around a commit or rollback. Each transaction has its own set, so
- *     the set also identifies the transaction.
- * </ul>
- *
  * <p><b>The order of events.</b>
  * <ol>
  * <li>{@link #holdLockUntilTransactionEnds} defers the release of the lock, and subscribes to Spring's transaction.
  * <li>Spring begins the transaction, and calls the method through {@link #wrapBodyToFailOnCancel(Publisher,
  *     ContextView)}.
- * <li>The body completes, fails or is cancelled. This object waits for a cancelled or failed body to stop, and for
- *     cancelled children to end. Otherwise they could send an SQL statement after the rollback, and the database would
- *     auto-commit that statement.
- * <li>Spring gets the body's own outcome or, after a cancel, a {@link MethodCancelledError}. See
- *     {@link #watchCompletionOrFailIfCancelled}.
+ * <li>The method completes, fails or is cancelled.
+ * <li>A cancelled or failed method may keep running for a moment. So this object waits until {@code subscribe()} on the
+ *     method's publisher has returned, and until the method's coroutines have ended. It also waits for any cancelled
+ *     transactional calls inside the method to end. Without these waits, an SQL statement could reach the database
+ *     after the rollback, and would be auto-committed.
+ * <li>This object passes the method's completion or error on to Spring. After a cancel, it passes a
+ *     {@link MethodCancelledError} instead.
  * <li>Spring commits or rolls back. Then {@link #cleanUpAndAllowLockRelease} lets the lock be released.
  * </ol>
  *
- * <p><b>An unresponsive database.</b> If a rollback takes longer than the lock's expiry, {@link TransactionEndDeadline}
- * calls {@link #abandonRollbackWait}. The wait for a commit is never abandoned, because the commit may still take
- * effect.
+ * <p><b>An unresponsive database.</b> If a rollback takes longer than the lock's expiry, this object stops waiting and
+ * lets the lock be released. It never stops waiting for a commit, because the commit could still take effect after the
+ * release. {@link TransactionEndDeadline} keeps the timer.
  */
 final class GuardedTransaction implements ActivityAwaitedAfterCancel {
 
@@ -84,8 +77,10 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
      */
     private static final Duration ROLLBACK_DELAY = Duration.ofMillis(50);
 
+    /** The run of the transactional method itself, without the begin, commit or rollback around it. */
     private final CancellableTransactionBody body = new CancellableTransactionBody();
     private final Sinks.Empty<Void> endSignal = Sinks.empty();
+    /** The transactional calls that this transactional method has made, and that have not ended yet. */
     private final Set<GuardedTransaction> children = ConcurrentHashMap.newKeySet();
     private final TimeSource time;
     private final FluxSink<Object> caller;
@@ -187,12 +182,12 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     /**
-     * Returns whether the application's transactional method has been cancelled. The result is always false for a
-     * method that runs without a database transaction. Its SQL statements are auto-committed, and may still take effect
-     * after the cancel.
+     * Returns whether the method was cancelled while it had a database transaction.
      *
-     * <p>When an operator takes a lock away from its holder, the library uses this result to decide whether deleting
-     * the lock's key is safe.
+     * <p>When an operator revokes a lock, the library cancels the method, and deletes the lock's key early only if the
+     * method is known to have stopped. A {@code @Transactional} method may run without a database transaction, for
+     * example with {@code NOT_SUPPORTED}. No rollback stops its writes, so they could still take effect after the next
+     * holder has acquired the lock. The result is therefore false for such a method.
      */
     @Override
     public boolean wasToldToStop() {
@@ -256,6 +251,8 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     private Flux<Object> runBodyFailingOnCancel(Publisher<Object> method, ContextView context) {
         Set<TransactionSynchronization> synchronizations = findSynchronizations(context);
         boolean joined = synchronizations == callerSynchronizations;
+        // Spring's transaction advice does not always begin a database transaction, for example with NOT_SUPPORTED.
+        // Spring calls a transaction "actual" only if the database has begun one.
         boolean actual = synchronizations != null && context.get(TransactionContext.class).isActualTransactionActive();
         autoCommits = !actual;
         phase = actual ? Phase.CANCELLABLE : Phase.UNCANCELLABLE;
@@ -323,8 +320,9 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
             synchronizations.add(new CancelledMethodCommitVeto());
             return emitErrorToTriggerRollback(context, actual);
         }
-        // Add the "deadline" object as a transaction listener, so that it can time the commit or rollback that follows.
-        // The lock stops waiting for a slow rollback, but a slow commit only causes a warning.
+        // Spring commits or rolls back next, and the lock stays held until the database has replied. Register a
+        // callback that times this step, in case the database hangs. If a rollback takes too long, the lock is released
+        // anyway. If a commit takes too long, the lock is kept and a warning is logged.
         if (actual) {
             synchronizations.add(deadline);
         }
@@ -335,9 +333,9 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
         if (actual) {
             deadline.startRollbackTimer();
         }
-        // Pause before the rollback if the cancelled method may still be sending a write. Skip the pause if a suspended
-        // outer transaction is about to continue. That transaction needs its connection at once, and Spring restores
-        // the connection only after this rollback.
+        // The method was cancelled, but another thread may still be about to send one of its SQL writes. If the
+        // ROLLBACK reached the database first, that write would run outside the transaction and be auto-committed. So
+        // pause before the rollback, to let the write arrive first.
         boolean delayed = mayCancelledMethodStillWrite(context) && !willCallerTransactionResume();
         Mono<Void> delay = delayed ? time.delayThenLeaveTimerThread(ROLLBACK_DELAY).then() : Mono.empty();
         return delay.then(Mono.error(new MethodCancelledError()));
@@ -354,6 +352,9 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     /**
      * Returns whether an outer transaction is suspended for this one, and will continue afterwards. An example is a
      * {@code REQUIRES_NEW} method that times out, after which its caller runs a fallback.
+     *
+     * <p>In that case, the inner transaction must roll back without delay. The fallback needs the outer transaction's
+     * connection at once, and Spring restores that connection only after the inner rollback.
      */
     private boolean willCallerTransactionResume() {
         return callerSynchronizations != null && (parent == null || !parent.body.isCancelled());

@@ -102,8 +102,10 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
      * The invocation that is passed to Spring's transaction interceptor. Under a lock, {@code proceed()} wraps the
      * transactional method's result, so that a cancel makes Spring roll back.
      *
-     * <p>An extra interceptor could not add that wrapper reliably. A retry calls {@code proceed()} again on the same
-     * invocation, and Spring runs each interceptor only once per invocation.
+     * <p>The wrapping happens here, and not in a separate interceptor, because of retries. If the application
+     * resubscribes, as with {@code retry()}, Spring begins a new transaction and calls {@code proceed()} on the same
+     * invocation again. That second call skips all interceptors that have already run, so a separate interceptor would
+     * wrap only the first try.
      *
      * <p>All of {@link ProxyMethodInvocation} is implemented, because a subclass of Spring's interceptor may need it.
      */

@@ -110,8 +110,10 @@ public final class LockInsideTransactionWarnings {
      * commits.
      */
     private static boolean isDetachedFromCallerTransaction(ContextView context) {
-        // A WorkScope in the context means that the detached work is already running, and is acquiring a further lock.
-        // Return false for that lock, because the work may have begun a transaction of its own.
+        // A singleFlight computation takes no part in its caller's transaction, and a marker in the Reactor context
+        // says so. But the computation may begin its own transaction, and acquire a second lock inside it. That second
+        // lock inherits the marker, but needs the warning about a release before the commit. So ignore the marker if
+        // the context has a WorkScope, which means that the code is already running under a lock.
         return context.hasKey(LockInsideTransactionWarnings.class) && WorkScope.current(context) == null;
     }
 
@@ -137,12 +139,12 @@ public final class LockInsideTransactionWarnings {
     }
 
     /**
-     * Returns whether the caller runs inside work that already holds the lock on this key. If so, the usual warning,
-     * that a lock taken inside a transaction is released before the commit, is left out:
+     * Returns whether the caller runs inside code that already holds the lock on this key. Such a caller needs no
+     * warning about acquiring a lock inside a transaction. The reason depends on the kind of acquisition:
      * <ul>
-     * <li>A reentrant acquisition reuses the outer lock. If that lock was taken inside a transaction, it has already
-     *     caused the warning.
-     * <li>A non-reentrant acquisition gets a different warning, that the caller already holds the lock.
+     * <li>A reentrant acquisition only reuses the outer lock. If the outer lock was acquired inside a transaction, the
+     *     warning was logged then.
+     * <li>A non-reentrant acquisition gets a different warning, which says that the caller already holds the lock.
      * </ul>
      */
     private boolean isHeldByEnclosingWork(ContextView context, String key) {
