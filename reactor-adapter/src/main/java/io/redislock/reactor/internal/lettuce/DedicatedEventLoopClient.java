@@ -87,8 +87,9 @@ final class DedicatedEventLoopClient extends OptionsMirroringClient {
                         Math.max(DefaultClientResources.MIN_IO_THREADS, originResources.ioThreadPoolSize()),
                         THREAD_FACTORY_PROVIDER))
                 .nettyCustomizer(new NettyChannelRegistry(originResources.nettyCustomizer()))
-                // Set the application's Netty timer explicitly, although mutate() has already copied it. Without this
-                // call, Lettuce would try to start the timer, which throws if the application has stopped it.
+                // mutate() has already copied the application's Netty timer, but Lettuce starts any timer that it
+                // regards as its own. Starting throws if the application has stopped the timer. Passing the timer
+                // explicitly marks it as external, so Lettuce does not try to start it.
                 .timer(originResources.timer())
                 // The resources of the application's client already publish the command latencies.
                 .commandLatencyPublisherOptions(DefaultEventPublisherOptions.disabled());

@@ -34,9 +34,13 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
             return string.format('%.0f ', life) .. (type(value) == 'string' and string.sub(value, 1, 65536) or '')""";
 
     /**
-     * Marks a script's reply as possibly stale, because the server has rejected the script's write. The script catches
-     * that error and replies with this prefix and the data. An error reply would make the library treat the server as
-     * unreachable, so {@code inspect} and the health check would fail too.
+     * The prefix with which {@link #READ_OWNERS_SCRIPT} marks its reply as possibly outdated.
+     *
+     * <p>That script tries a write before it reads the lock. A server that rejects the write may be a replica that lags
+     * behind the primary. The script then still returns the lock's data, after this prefix.
+     *
+     * <p>The script must not return the write's error instead. The library would then treat the server as unreachable,
+     * and {@code inspect} and the health check would fail too.
      */
     private static final String READ_ONLY_PREFIX = "read-only:";
 
@@ -73,10 +77,12 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
     }
 
     /**
-     * Emits the values that identify a lock's current holders in Redis, for {@link LockStore#owners}.
+     * Emits the values that identify a lock's current holders in Redis. Implements {@link LockStore#owners}.
      *
-     * @param sought the holders' values that the caller is looking for. If a read-only server has none of them, the
-     *     {@code Mono} completes empty, because the primary may still have one.
+     * <p>A read-only server may be a lagging replica, so it cannot prove that a holder is gone. If such a server has
+     * none of the {@code sought} values, the {@code Mono} completes empty, which means "unknown".
+     *
+     * @param sought the values of the holders that the caller is looking for
      */
     Mono<Set<String>> readCurrentOwnerValues(LockKey key, Set<String> sought, Duration timeout) {
         return runReadScript(READ_OWNERS_SCRIPT, key, timeout).mapNotNull(reply -> {

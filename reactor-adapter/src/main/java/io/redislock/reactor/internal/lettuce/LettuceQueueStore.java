@@ -30,8 +30,9 @@ record LettuceQueueStore(Connections connections, String lockKey, @Nullable PubS
     /**
      * The script that replaces a key's value if the key has the expected value. An empty new value deletes the key.
      *
-     * <p>If the key is absent, the script creates it and deletes it again, only to free memory in Redis. Client
-     * tracking remembers the name of each key that was read, until that key is next written.
+     * <p>The script's GET makes Redis remember the key's name for client tracking, until the key is next written. An
+     * absent key may never be written again, so the remembered name would leak memory. The script therefore sets an
+     * absent key and deletes it at once, which makes Redis forget the name.
      */
     private static final String COMPARE_AND_SET_SCRIPT = """
             local held = redis.call('GET', KEYS[1])

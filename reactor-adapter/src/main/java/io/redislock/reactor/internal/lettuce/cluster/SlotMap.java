@@ -126,8 +126,9 @@ final class SlotMap {
                 for (int slot = 0; slot < claims.length; slot++) {
                     SlotClaim claim = claims[slot];
                     String current = masterOf(slot);
-                    // Another node's reply may be outdated. So if the slot's master from before this refresh is still
-                    // connected, move the slot only after that master itself has stopped claiming it.
+                    // A reply may name a new master for this slot, but that reply may be outdated. So while the slot's
+                    // old master is still connected, trust the old master. Update the map only once its own reply no
+                    // longer lists the slot. Skip this wait if this same refresh has already changed the slot's entry.
                     if (claim != null && !claim.master().equals(current) && changedAt[slot] <= startTime
                             && (changedAt[slot] == startTime || !serving.contains(current)
                                     || hasGivenUpSlot(current, slot))) {

@@ -13,12 +13,14 @@ public interface CommandSenderCallbacks {
     void onCommandEnded();
 
     /**
-     * Schedules a task on the connection's event loop. If the caller is on any event loop, the task runs only after the
-     * caller's current task has finished.
+     * Schedules {@code task} on the connection's event loop.
      *
-     * @param fromAnyThread if false, this method accepts the task only from a caller that is on an event loop
-     * @return whether the task was scheduled. It is not if {@code fromAnyThread} rules the caller out, or if the event
-     *     loop is unknown or shut down.
+     * <p>The caller may itself be running on an event loop, either the connection's or a different one. In both cases,
+     * {@code task} starts only after the caller has returned control to its own loop.
+     *
+     * @param fromAnyThread true to accept calls from any thread; false to accept only calls from event loop threads
+     * @return true if {@code task} was scheduled. False if the call came from a thread that is not accepted, or if the
+     *     event loop is unknown or shut down.
      * @see io.redislock.reactor.internal.store.LockStore#afterwards
      */
     boolean tryRunOnEventLoop(boolean fromAnyThread, Runnable task);

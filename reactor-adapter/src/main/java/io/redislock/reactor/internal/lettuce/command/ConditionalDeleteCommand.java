@@ -53,8 +53,9 @@ public enum ConditionalDeleteCommand implements ProtocolKeyword {
     private final class ReleaseRequestWithScriptFallback extends StoreRequest<Long> {
 
         /**
-         * The text that marks a reply of 0 from the conditional delete as unclear: the key was either absent or had
-         * another owner. When the method {@link #reworded} receives this text, it creates a GET to find out which.
+         * The error message that the library makes up when a conditional delete has deleted nothing. Redis replies 0
+         * both for an absent key and for a key with another owner. On seeing this message, the library sends a GET to
+         * tell the two cases apart.
          */
         private static final String NOT_DELETED = "The key was not deleted";
 
@@ -115,9 +116,9 @@ public enum ConditionalDeleteCommand implements ProtocolKeyword {
 
         @Override
         public void set(@Nullable ByteBuffer holder) {
-            // If the key now belongs to another caller in this process, assume that it was absent at the time of the
-            // delete. A local caller that was waiting for the lock may have acquired it between the delete and this
-            // GET.
+            // A conditional delete has deleted nothing, and this is the reply to a follow-up GET. Report 0 if the key
+            // was absent at the delete, and -1 if it had another owner. An owner from this process counts as absent
+            // too, because a local waiter may have acquired the free key just before the GET.
             output = holder == null || OwnerTokens.hasSiblingOf(releasedOwner, codec.decodeValue(holder)) ? 0L : -1L;
         }
     }

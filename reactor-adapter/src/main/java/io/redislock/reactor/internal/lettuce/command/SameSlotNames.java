@@ -27,7 +27,9 @@ public final class SameSlotNames {
 
     static {
         int unflipped = SlotHash.getSlot(encodeSuffixBytes(0));
-        // Several suffixes lead to the same slot. The table keeps the last one, which has the greatest number.
+        // Fill the table that says which suffix moves a key name into a wanted Cluster slot. The loop tries every
+        // possible suffix. Several suffixes have the same effect on the slot, and the last one tried wins. Keep this
+        // order, because other releases of the library must choose the same suffix.
         for (int bits = 0; bits <= Character.MAX_VALUE; bits++) {
             SUFFIX_BITS_BY_DIFFERENCE[SlotHash.getSlot(encodeSuffixBytes(bits)) ^ unflipped] = (char) bits;
         }

@@ -53,9 +53,9 @@ public final class ConnectAttempt<T> {
     private final Supplier<? extends CompletionStage<T>> connectCall;
     private final MonoSink<T> sink;
     /**
-     * How often the timer has found a Netty event loop blocked while this attempt was connecting. The connection may be
-     * stuck on that loop, so the timer starts extra connections, which may get other loops. This count limits that to
-     * {@link #MAX_EXTRA_ROUNDS} times. Only the timer thread uses this field.
+     * Counts the periodic checks that have found a Netty event loop blocked during this attempt to connect. Each such
+     * check opens extra connections, in the hope that one gets a working loop. After {@link #MAX_EXTRA_ROUNDS} such
+     * checks, no more connections are opened. Only the thread that runs the checks uses this field.
      */
     private int extraRounds;
     /** Whether the attempt has succeeded or failed already. Guarded by this object's monitor. */
@@ -135,10 +135,10 @@ public final class ConnectAttempt<T> {
             failUnlessSettled(new RedisConnectionException("Lettuce has neither connected nor failed within "
                     + timeout));
         } else if (EventLoopWatchdog.isAnyLoopBlocked() && extraRounds++ < MAX_EXTRA_ROUNDS) {
-            // Connect twice at once, to vary which event loop the primary's connection gets. Netty assigns loops round
-            // robin. A connect through Sentinel uses one loop for the Sentinel and the next for the primary. With only
-            // two loops, connecting one at a time would therefore always give the primary the same, possibly blocked,
-            // loop.
+            // An event loop is blocked, so connect again in the hope of getting a working loop. Netty assigns loops
+            // round robin, and connecting through Sentinel takes two: one for the Sentinel, then one for the primary.
+            // If there are only two loops, a single retry would give the primary the same loop every time. So start two
+            // retries at once. Their steps interleave, so their connections to the primary can get different loops.
             scheduleConnectCall();
             scheduleConnectCall();
         }
@@ -183,8 +183,9 @@ public final class ConnectAttempt<T> {
      * connections in parallel, and only the first success or failure counts.
      */
     private void emitOrCloseIfLate(T result) {
-        // Pass false, so that other threads that are still connecting for this attempt are not interrupted. An
-        // interrupt would leak the connection that such a thread is opening.
+        // A connection has opened, but other threads may still be opening extra connections for this attempt. End the
+        // attempt without interrupting those threads. An interrupted thread would stop waiting for its connection,
+        // which would then never be closed.
         if (trySettle(false)) {
             sink.success(result);
         } else if (result instanceof StatefulConnection<?, ?> late) {

@@ -8,15 +8,15 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides whether to disconnect from a Redis server because a failover has replaced it as the primary.
- * {@link SentinelReplacedPrimaryDisconnector} passes in the Sentinels' replies and carries out each {@link Decision}.
+ * Decides whether to disconnect from a Redis server because a failover has replaced it as the primary. This class only
+ * decides: {@link SentinelReplacedPrimaryDisconnector} polls the Sentinels, passes in their replies and disconnects.
  *
  * <p>Sentinels report a configuration <em>epoch</em>, a number that rises with each failover. Only a rise counts as a
  * failover, so a Sentinel that reports an old epoch or none causes no disconnect.
  *
- * <p>After a failover, an outdated Sentinel can direct the new connection back to the old primary. The detector
- * therefore remembers the old primary's address, and requests a disconnect whenever the connection leads there. It
- * forgets that address when:
+ * <p>After a failover, an outdated Sentinel can direct the new connection back to the old primary. This class therefore
+ * remembers the old primary's address, and requests a disconnect whenever the connection leads there. It forgets that
+ * address when:
  * <ul>
  * <li>a Sentinel names that server as the primary again;
  * <li>all Sentinels report a lower epoch than before, which means that they were set up anew; or
@@ -55,7 +55,7 @@ final class SentinelFailoverDisconnectPolicy {
      */
     private @Nullable SocketAddress lastUsedAddress;
     /**
-     * The address of the server that was the primary before the last failover. While the field is set, this detector
+     * The address of the server that was the primary before the last failover. While the field is set, this policy
      * requests a disconnect whenever the connection leads to that address. It is {@code null} if there is no such
      * server to stay away from.
      */
@@ -63,7 +63,7 @@ final class SentinelFailoverDisconnectPolicy {
     private int disconnectsLeft;
 
     /**
-     * Creates a detector that has not seen a failover yet.
+     * Creates a policy that has not seen a failover yet.
      *
      * @param epoch the Sentinels' configuration epoch (a number that rises with each failover) when the first
      *     connection was opened; negative if unknown

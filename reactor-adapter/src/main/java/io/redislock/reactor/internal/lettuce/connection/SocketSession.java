@@ -209,9 +209,10 @@ public final class SocketSession implements Answer.Origin {
                 } else if (replied.getOutput().hasError()) {
                     String error = replied.getOutput().getError();
                     if (RedisErrorKind.of(error).isServerNotWritable()) {
-                        // The server accepts no writes, so call refused() to start looking for the new primary. That
-                        // method requires a command to resend there, but this command must run only on the current
-                        // socket. So pass a copy that is already cancelled (withdrawn) and will never be sent.
+                        // The server accepts no writes, so start looking for the new primary by calling refused(). That
+                        // method also takes a copy of the command, which it will send to the new primary. But this
+                        // command must run only on the current socket. So cancel the copy first, with withdraw(), and
+                        // it will never be sent.
                         StoreCommand<R> noCopy = request.command(this);
                         noCopy.withdraw();
                         server().refused(replied, noCopy, error);

@@ -47,9 +47,12 @@ final class StuckConnectionReconnector {
      */
     private static final int MAX_CONCURRENT_ATTEMPTS = 5;
     /**
-     * The length of the short timer delays that are chained to form the pause between attempts to connect. Keep it well
-     * below 100 ms, the period in which Linux throttles a container's CPU. The pause is meant to grow with each
-     * throttling, and a long delay could pass through one without ending late.
+     * The length of one step in the pause between attempts to connect. The pause is a chain of short timer delays, so
+     * that it grows when the process is short of CPU. Otherwise attempts would pile up in an overloaded process.
+     *
+     * <p>Linux throttles a container by freezing it for part of every 100 ms. A step that is due during a freeze ends
+     * late, which lengthens the pause. Keep this value well below 100 ms, because a longer step could span a whole
+     * freeze and still end on time.
      */
     private static final Duration TICK_PERIOD = Duration.ofMillis(20);
 

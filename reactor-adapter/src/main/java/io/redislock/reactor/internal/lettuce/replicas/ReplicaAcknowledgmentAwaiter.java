@@ -64,8 +64,9 @@ public final class ReplicaAcknowledgmentAwaiter {
         }
         ReplicaWaitBatcher created = batchers.computeIfAbsent(group,
                 absent -> new ReplicaWaitBatcher(connections, group.session, group.replicas));
-        // Close the batcher and its connection for WAIT when the socket that sent the writes closes. This also cleans
-        // up a batcher that is created after this object's close() has run.
+        // Each batcher confirms the writes of one socket, and opens an extra connection to send WAIT. Close the batcher
+        // when that socket closes, or the extra connection would leak. Shutdown closes the socket too, so even a
+        // batcher that is created during shutdown gets closed.
         group.session.whenEnded().subscribe(null, null, () -> {
             batchers.remove(group, created);
             // Stop waiting for replicas. Confirming a write takes one more command on the socket that sent the write,

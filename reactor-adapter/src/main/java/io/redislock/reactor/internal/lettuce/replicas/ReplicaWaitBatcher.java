@@ -28,22 +28,27 @@ import reactor.core.publisher.MonoSink;
 
 /**
  * Waits for replicas to acknowledge writes, one batch of writes at a time. One instance handles the writes that were
- * sent on one socket and need the same number of replicas. Each write has its own timeout.
+ * sent on one connection, the <i>main connection</i>, and that need the same number of replicas. Each write has its own
+ * timeout.
  *
  * <p>WAIT blocks its connection, so this class sends it on a second connection. But WAIT covers only the writes of its
  * own connection. The second connection must therefore make a write of its own, after the batch:
  * <ol>
- * <li>The socket that sent the batch sets a temporary key.
+ * <li>The main connection sets a temporary key.
  * <li>The second connection deletes that key. If the key existed, both connections lead to the same server.
  * <li>The second connection sends WAIT. Replicas apply writes in order, so a replica that acknowledges the deletion
  *     also has the batch.
  * </ol>
- * Writes that arrive meanwhile go into the next batch. Replicas could not acknowledge them before this batch anyway.
+ * Writes that arrive during these steps go into the next batch.
  *
- * <p>If a step fails, this class normally repeats all three. It gives up if the socket has closed, or if the server
- * rejects writes or has lost its Cluster slots. The server may then have lost the batch, so a successful WAIT would
- * prove nothing. The waits end as {@link ReplicaWaitOutcome#INTERRUPTED}, and each caller must check the key that it
- * wrote.
+ * <p>If a step fails, this class normally repeats all three. It gives up in these cases:
+ * <ul>
+ * <li>The main connection has closed or broken, even if it has reconnected since.
+ * <li>The server rejects writes.
+ * <li>The server has lost its Cluster slots.
+ * </ul>
+ * In each case the server may have lost the batch, so a successful WAIT would prove nothing. Each caller then gets
+ * {@link ReplicaWaitOutcome#INTERRUPTED}, and must check the key that it wrote.
  */
 final class ReplicaWaitBatcher {
 
@@ -54,10 +59,11 @@ final class ReplicaWaitBatcher {
      */
     private static final Duration FIRST_WAIT_TIMEOUT = Duration.ofMillis(50);
     /**
-     * The timeout of the second WAIT for a batch of writes. Each further WAIT doubles the timeout.
+     * The timeout for repeating WAIT, after a brief first WAIT has ended with too few acknowledgments from replicas.
+     * Each further repeat doubles the timeout.
      *
-     * <p>Up to Redis 7.0, every WAIT starts over: it waits for the newest write of any client. On a busy server, a WAIT
-     * that is shorter than the replicas' lag could therefore time out every time.
+     * <p>The timeout must grow until it exceeds the replicas' lag. Up to Redis 7.0, each WAIT waits for the newest
+     * write of any client. On a busy server, a WAIT shorter than the lag could therefore time out every time.
      */
     private static final Duration SECOND_WAIT_TIMEOUT = Duration.ofSeconds(1);
     private static final long RETRY_DELAY_STEP_MILLIS = 50;
@@ -118,8 +124,9 @@ final class ReplicaWaitBatcher {
 
     private synchronized boolean tryEnqueue(PendingWrite write, Duration timeout) {
         if (!closed) {
-            // timeouts.set() takes an approximate duration and then the exact timeout. It keeps one list of timers for
-            // each approximate duration, so use whole seconds to avoid creating many lists.
+            // Start the timer that fails this write after exactly the given timeout. The rounded duration is only a
+            // grouping key: timers with the same key share one list. Rounding to whole seconds keeps the number of
+            // lists small.
             timeouts.set(write, Duration.ofSeconds(timeout.toSeconds() + 1), timeout);
             pendingWrites.add(write);
         }
@@ -140,8 +147,9 @@ final class ReplicaWaitBatcher {
             return;
         }
         Predicate<String> isOnTheServer = key -> connections.to(key) == session.server();
-        // Pick the lock after which the temporary marker key is named. The name decides the key's Cluster slot, which
-        // may be unusable. So after every two failed tries to confirm this batch, pick the batch's next lock.
+        // To confirm that replicas have a batch of writes, this method sets a temporary key. The key's name is derived
+        // from one lock of the batch, and normally puts the key in that lock's Cluster slot. Writes to that slot may
+        // keep failing, for example during a migration. So switch to the batch's next lock after every two failures.
         String lock = batch.get(failures / 2 % batch.size()).key;
         // The marker is a temporary key that normally goes into the lock's Cluster slot. If Redis answered the last try
         // with a redirect, use any slot that this server owns instead.
