@@ -13,14 +13,15 @@ import java.time.Duration;
  * Acquires one key for all the calls in this process that wait for it (the <i>waiters</i>). An instance exists while
  * the key has a waiter or an unanswered command.
  *
- * <p>A thousand waiters should not send a thousand commands. So only one {@link Attempt} (a command that tries to
- * acquire the key) is outstanding at a time. This class sends the attempt for the first waiter in line, and applies the
- * reply to all waiters.
+ * <p>A thousand waiters should not send a thousand commands. So only one command to acquire the key (an
+ * {@link Attempt}) is outstanding at a time. This class sends that command for the first waiter in line, and uses the
+ * reply to answer the other waiters too. For example, if the first waiter gets an exclusive lock, the answer for the
+ * others is "busy".
  *
- * <p>Each waiter still behaves as if it tried the key by itself, with its own retries, wait limit and command timeout.
- * Such a try is due on arrival, at each retry, and when the wait ends. The waiter is in the state {@code AWAITING}
- * until the try ends with the lock, "busy" or an error. After "busy", the waiter sleeps until its next try, or gives up
- * if that try was its last.
+ * <p>Each waiter still has its own retry delay, wait limit and command timeout, as if it sent its own commands. A
+ * waiter needs an answer when it arrives, after each retry delay, and one last time at its wait limit. Each time, the
+ * waiter stays in the state {@code AWAITING} until this class answers with the lock, "busy" or an error. After "busy",
+ * the waiter sleeps until it needs the next answer, or gives up if it has no time or retries left.
  *
  * <p>A waiter should not hear "busy" about a key that it could have had. So this class reports "busy" only in these
  * cases:
@@ -71,8 +72,9 @@ final class KeyWaiters {
     }
 
     /**
-     * Records that a waiting call is due to try for the lock, and is now waiting for the result of that try. A try is
-     * due when the call arrives, after each retry delay, and when its wait ends.
+     * Marks a waiting call as due to try for the lock. This method sends nothing to Redis; {@link #runDueActions}
+     * decides later whether to send a command. A call becomes due when it arrives, after each retry delay, and when its
+     * time limit expires.
      */
     private void markWaiterDueForAttempt(Waiter waiter, long now) {
         waiter.attemptDue(now);
@@ -111,8 +113,9 @@ final class KeyWaiters {
     }
 
     /**
-     * Sends a command to acquire the key for the first waiting call, if such a command is due. If no command is due or
-     * outstanding, the calls whose retry is due are told "busy" without asking Redis.
+     * Sends a command to acquire the key for the first waiting call, if the time for that has come. Sometimes a retry
+     * needs no command, for example because this process itself holds the key. This method then tells the retrying call
+     * directly that the key is busy.
      *
      * @return the time at which to run this method again
      */
@@ -185,11 +188,12 @@ final class KeyWaiters {
             return attemptTracker.repeatAtNanos();
         }
         if (holders.isBusyFor(first)) {
-            // Another call in this process holds the key, so a retry is useful only if that holder has lost the key
-            // unnoticed. A due retry therefore goes to Redis in just two cases:
-            // - Redis sends no change notifications for this key, so a loss would go unreported.
-            // - The waiter has just arrived. The key may have been deleted just before, with the notification still on
-            //   its way.
+            // Another call in this process holds the key, so Redis would normally just reply "busy". But that holder
+            // may have lost the key without noticing. So when the waiter is due to try for the lock, send a command in
+            // two cases:
+            // - Redis sends no change notifications for this key, so nothing would report the loss.
+            // - This is the waiter's first try. The application may have deleted the key and then made this call at
+            //   once, before the notification of the deletion has arrived.
             boolean holderMayHaveLost = pacer.isRetryDue(first) && (!entry.isWatched() || !first.hasWaited());
             return holderMayHaveLost ? now : pacer.nextAttemptAfterChangeNanos(now);
         }
@@ -199,9 +203,9 @@ final class KeyWaiters {
             return now;
         }
         if (pacer.isRetryDue(first)) {
-            // A retry is due, so forget that the key was last found busy. Do so even if this process must first wait
-            // behind other processes. Otherwise that old result would still hold back the retry once those processes
-            // are done.
+            // After finding the key busy, the pacer holds back further attempts until the key changes or expires. A
+            // scheduled retry must reach Redis anyway, so make the pacer forget "busy". Do this now, even if other
+            // processes go first, so that the retry is sent as soon as they are done.
             pacer.onKeyMayBeFree();
         }
         fairness.joinQueueIfNeeded(first, now);
@@ -209,11 +213,16 @@ final class KeyWaiters {
     }
 
     /**
-     * Returns whether a waiting call deserves one more request to Redis before it gives up with "busy". It does if it
-     * wants a read lock or a permit, and the key may have room for several holders.
+     * Returns whether to try once more in Redis before a waiting call gives up with "busy". That is worthwhile if the
+     * key may have room for both this call and the first call in line. All of these conditions must hold:
+     * <ul>
+     * <li>The call may not wait any longer.
+     * <li>Both calls want a read lock or a permit, so they might hold the key together.
+     * <li>The key is not known to be busy for the first call, which must be served before any other.
+     * </ul>
      *
-     * @param behind the call that would be told "busy"
-     * @param first the call at the head of the line, which must also want a read lock or a permit
+     * @param behind a call further back in line, which is about to be told "busy"
+     * @param first the first call in line
      */
     private boolean mustAttemptBeforeReportingBusy(Waiter behind, Waiter first, long now) {
         return !behind.mayWait(now) && first.sharing().isShared() && behind.sharing().isShared()
@@ -234,9 +243,12 @@ final class KeyWaiters {
     }
 
     /**
-     * Returns whether a waiting call can sleep through its retries, because they would send nothing to Redis. A retry
-     * sends nothing if Redis reports the key's changes, and another call in this process is ahead in line or holds the
-     * key.
+     * Returns whether a waiting call can sleep through its retries, because they would send nothing to Redis. That
+     * requires both of these conditions:
+     * <ul>
+     * <li>Change notifications are active for the key, so this process need not poll.
+     * <li>Another call in this process holds the key or is ahead in line.
+     * </ul>
      */
     private boolean canSkipRetries(Waiter waiter) {
         // A call with a limit on retries must always wake up for them, because it has to count them.
@@ -287,8 +299,9 @@ final class KeyWaiters {
             pacer.recordBusyReply(reply.holderRemaining(), requester.options.retryDelay(),
                     requester.sharing().isShared() || fairness.isWaitingForReaders(), now);
             if (requester.state != Waiter.State.OUTSIDE && !requester.isAwaiting()) {
-                // Report this busy attempt to the lock listeners. The code below reports only a waiter's scheduled
-                // attempts. This attempt was unscheduled, for example a reaction to a change of the key.
+                // Redis has replied "busy" while the waiting call was sleeping between two retries. An event, such as a
+                // change of the key, had triggered an extra attempt for that call. Tell the lock listeners about this
+                // attempt here, because the code below skips sleeping calls.
                 requester.onBusyAttempt(true);
                 steps.then(requester::reportBusyAttempts);
             }
@@ -324,11 +337,10 @@ final class KeyWaiters {
     }
 
     /**
-     * Passes "busy" on to the waiting calls that are due to try for the key, if Redis's latest reply shows that they
-     * cannot get it. Calls that might still get the key, such as further readers, normally wait for the next attempt
-     * instead.
+     * Handles the waiting calls that are due to try for the key but cannot get it, according to Redis's latest reply.
+     * Each of these calls is told "busy", and then either waits for its next retry or gives up.
      *
-     * @param requester the call for which the answered command was sent
+     * @param requester the call for which the latest command to acquire the key was sent
      * @param capacity whether, according to the reply, the key has room for another holder like {@code requester}
      */
     private void reportBusyToBlockedWaiters(Waiter requester, RoomForAnotherHolder capacity, long now) {
@@ -342,8 +354,11 @@ final class KeyWaiters {
                 case HOLDER_EXPIRED -> !first.hasTimeToAskAgain(now);
             };
             if (!first.isAwaiting() || !blocked) {
-                // If the first waiter cannot get the key, the waiters behind it cannot either. Otherwise they may wait
-                // for another attempt, but only until one command timeout has passed since their call began.
+                // Now handle the waiters that are due to try for the key, but are behind the first in line:
+                // - If the key is busy for the first waiter, tell them all "busy", because they must not overtake it.
+                // - If the first waiter may still get the key, so may they, and they can wait for the next attempt.
+                //   Tell "busy" only to the calls that are older than their command timeout, because their answer is
+                //   overdue.
                 for (Waiter behind; (behind = waiters.awaitingBehindFirst(blocked ? Nanos.NEVER : now)) != null;) {
                     rescheduleOrRejectAsBusy(behind, now);
                 }

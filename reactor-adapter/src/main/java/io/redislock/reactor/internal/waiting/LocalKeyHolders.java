@@ -20,8 +20,8 @@ final class LocalKeyHolders {
     /** The leases other than the oldest. Null until a second reader or permit holder is added. */
     private @Nullable Set<HeldLease> others;
     /**
-     * Whether every holder has been told to check in Redis that it still owns its lease. Each change notification for
-     * the key resets this flag, because a notification makes only the oldest holder check.
+     * Whether all holders have been told to verify their leases in Redis since the key last changed. A change of the
+     * key makes the earlier results outdated, so each change notification resets this flag.
      */
     private boolean allChecked;
 

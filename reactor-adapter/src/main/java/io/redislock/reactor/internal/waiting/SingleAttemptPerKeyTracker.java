@@ -105,13 +105,13 @@ final class SingleAttemptPerKeyTracker {
     }
 
     /**
-     * Records that the command to acquire the key has failed with an error other than a timeout, and must be repeated
-     * at {@code againAtNanos}. The error counts as a reply from Redis, so the command timeouts of the waiting calls
-     * start over.
+     * Records that the command to acquire the key has failed with an error other than a timeout. The command must be
+     * repeated at {@code againAtNanos}.
      */
     void onAttemptFailed(long now, long againAtNanos) {
-        // This postpones the timeouts, but the next check for timeouts can stay as scheduled. A check that comes too
-        // early fails no call, and just schedules another check.
+        // Every call that waits for the key times out if Redis stays silent for too long, even if the command was sent
+        // for another call. An error counts as a reply, so measure the silence from now. The next check for timeouts
+        // need not be moved: if it comes too early, it just schedules another check.
         silentSinceNanos = now;
         state = State.MUST_REPEAT;
         attempt = null;

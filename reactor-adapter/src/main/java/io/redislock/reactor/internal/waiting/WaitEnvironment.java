@@ -18,8 +18,11 @@ record WaitEnvironment(LockStore store, TimeSource clock, long originNanos, Shut
         PerSubjectThrottle dataKeyWarningLimit) {
 
     /**
-     * Creates the record with the default limit on warnings about lock keys that may hold application data: three keys
-     * a day. Without a limit, one naming mistake could log a warning for each of countless data keys.
+     * Creates the record with the default value of {@code dataKeyWarningLimit}, which allows warnings about three keys
+     * a day.
+     *
+     * <p>The library warns when a lock's name seems to collide with a Redis key in which the application stores data. A
+     * wrong key prefix can cause thousands of such collisions, so unlimited warnings would flood the log.
      */
     WaitEnvironment(LockStore store, TimeSource clock, long originNanos, ShutdownPhaseTracker shutdown,
             AdmissionControl admission, CallbackThreadChooser signals, CrossProcessQueueManager queues) {

@@ -11,8 +11,9 @@ import io.redislock.LocalHold;
 public interface ActivityAwaitedAfterCancel {
 
     /**
-     * Whether this blocking function, coroutine or transaction was still running when it was cancelled or its lock was
-     * lost. If so, the pipeline that contains it stops here, and cannot have started a later step.
+     * Returns whether this blocking function, coroutine or transaction was still running when it was cancelled or its
+     * lock was lost. If so, the later steps of its Reactor pipeline never start. So once this step has ended, the
+     * library knows that the whole pipeline has stopped.
      */
     boolean wasToldToStop();
 

@@ -81,12 +81,13 @@ public final class BlockingWorkThreadMarker {
     }
 
     /**
-     * Returns the marker of the blocking function that the current thread works for, or {@code null} if there is none
-     * or it has returned. A thread works for a function in two cases:
+     * Returns the object that identifies the blocking function, such as a {@code withLockCallable} callback, for which
+     * the current thread is working. A thread works for such a function in two cases:
      * <ul>
      * <li>The thread is running the function.
-     * <li>The function has made a lock call, and the thread is signalling that call's subscriber.
+     * <li>The function has requested another lock, and the thread is delivering the result of that request.
      * </ul>
+     * The result is {@code null} in all other cases, and also once the function has finished.
      */
     static @Nullable BlockingWorkThreadMarker current() {
         BlockingWorkThreadMarker current = CURRENT.get();
@@ -99,9 +100,10 @@ public final class BlockingWorkThreadMarker {
      */
     static @Nullable WorkScope scopeOfCurrentThread() {
         BlockingWorkThreadMarker current = current();
-        // Another thread also carries the function's marker while it emits the result of a lock call that the function
-        // made. Ignore that thread, because it may go on to run unrelated code, such as other subscribers of a
-        // Mono.cache.
+        // A thread-local marks the thread that runs a blocking function under a lock. If that function requests a
+        // second lock, the thread that emits the result is temporarily marked too. That thread may also run unrelated
+        // code, such as other subscribers of a Mono.cache. Such code must not count as running under the lock, so
+        // accept only the function's own thread.
         return current != null && current.thread == Thread.currentThread() ? current.scope : null;
     }
 

@@ -11,8 +11,9 @@ import reactor.util.context.ContextView;
  * runs under a lock, and a {@link WorkScope} tracks one run of such code.
  *
  * <p>Operators such as {@code withLock} write this record for the <i>engine</i>, the part of the library that acquires
- * and holds leases. They use the context because the application may put decorators in front of the engine, and a
- * decorator would drop an extra argument or interface.
+ * and holds leases. The operators reach the engine through the public {@code ReactiveRedisLocks} interface, which the
+ * application may wrap in its own decorators. A decorator forwards only the public methods and their arguments, so
+ * internal facts cannot travel that way. The Reactor context, however, passes through a decorator.
  *
  * <p><b>All of the library's context keys.</b> This record is only one of the entries that the library puts in a
  * Reactor context. The following list gives an overview of those entries.
@@ -38,17 +39,17 @@ import reactor.util.context.ContextView;
  *     directly to the next waiting call.
  * <li>{@code TimeUntilFreeAfterRevoke} is set by the Actuator endpoint when it revokes a lock. The {@code revoke} call
  *     stores in it how long the key will take to become free.
- * <li>Micrometer's observation is set for the work by {@code ObservedLock}, which is a {@link WorkContext}. It is the
- *     parent of the work's spans.
+ * <li>Micrometer's observation of the held lock is set by {@code ObservedLock} for the work, through the method
+ *     {@link WorkContext#within}. The observation becomes the parent of the work's spans.
  * </ul>
  * The starter adds the keys {@code ContextAndCancellationBridge}, {@code NestedProxyReentrancy},
  * {@code RunningCoroutines}, {@code LockInsideTransactionWarnings} and {@code GuardedTransaction}, which the engine
  * never reads.
  *
  * <p><b>Thread-locals.</b> A blocking function has no Reactor context, so {@link BlockingWorkThreadMarker} is also kept
- * in a thread-local. The other thread-locals describe a thread and not a call. Examples are
- * {@code ApplicationCodeLoopTimeBudget}, {@code NestedReplies} in {@code test-locks}, and the entry that a
- * {@code PerCallerCacheEntryLoad} is loading.
+ * in a thread-local. The library's other thread-locals only record what one thread is doing at the moment, so they need
+ * not follow a call to another thread. Examples are in {@code ApplicationCodeLoopTimeBudget},
+ * {@code PerCallerCacheEntryLoad} and {@code NestedReplies} (in {@code test-locks}).
  *
  * @param inheritedScope the innermost work whose Reactor context the call has inherited; that work may have ended
  * @param acquiringScope the work that will run under the requested lock; {@code null} for a plain {@code acquire},
@@ -95,13 +96,15 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
     }
 
     /**
-     * Returns the {@code CallContext} in a Reactor context, or an empty one. Its {@link #inheritedScope} always
-     * describes the innermost call, such as a {@code withLock}, whose work the Reactor context belongs to.
+     * Reads the {@code CallContext} from a Reactor context, and uses default values if none is stored. For code that
+     * runs inside a {@code withLock} or a similar operator, the result's {@link #inheritedScope} always identifies the
+     * innermost such operator.
      */
     public static CallContext of(ContextView context) {
         CallContext call = Objects.requireNonNull(context.getOrDefault(CallContext.class, EMPTY));
-        // Read the enclosing work from its own context entry. The stored record may have been written outside that
-        // work, for example if it was copied in from another context with putAll.
+        // Both the stored CallContext and a separate WorkScope entry say which withLock encloses this code. The
+        // CallContext can name the wrong withLock, or none: it may have been written further out, or copied from
+        // another context with putAll. So if they differ, trust the WorkScope entry.
         WorkScope work = WorkScope.current(context);
         return work == call.inheritedScope ? call
                 : new CallContext(work, call.acquiringScope, call.ownedByUsingWhen, call.multiKeyCallbacks,
@@ -205,9 +208,10 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
         Context unowned = withoutUsingWhenOwnership(caller);
         CallContext call = of(unowned);
         Context work = unowned.put(WorkScope.class, scope);
-        // The flag awaitedByRunningWork lets a call through during shutdown, because code under another lock needs its
-        // result. Clear the flag, or lock calls made with the new context would get through even after the work has
-        // ended.
+        // The request for this lock may carry the flag awaitedByRunningWork, which lets a request through during
+        // shutdown. The code that runs under this lock must not inherit the flag. Shutdown should accept that code's
+        // lock requests only while the code is running. With the flag, a background task that the code has left behind
+        // could still acquire locks.
         return call.awaitedByRunningWork
                 ? new CallContext(scope, call.acquiringScope, false, call.multiKeyCallbacks, call.hasAdmissionPriority,
                         false).storeIn(work) : work;

@@ -39,7 +39,8 @@ public record EngineHooks(TimeSource time, LongSupplier spareCallCapacity, Shutd
      * @param closed tells whether to reject acquisitions because of a shutdown
      */
     public static EngineHooks withoutEngine(TimeSource time, BooleanSupplier closed) {
-        // A spare capacity of zero rejects no call. It only means that several keys are requested one at a time.
+        // A call with several keys, such as withLocks, reads spareCallCapacity to decide how many keys to request in
+        // parallel. Zero is a safe default: the call does not fail, but requests its keys one at a time.
         return new EngineHooks(time, () -> 0, nested -> closed.getAsBoolean());
     }
 }

@@ -15,11 +15,15 @@ import reactor.util.context.ContextView;
 public final class ExpectedLockDeletionMarker {
 
     /**
-     * A special owner value that makes {@code release(key, value)} delete the lock in the background, whoever holds it.
-     * A cache eviction uses it to delete the lock of the entry that is being loaded.
+     * A special owner value that makes {@code release(key, value)} delete the lock in the background, whichever process
+     * holds it.
      *
-     * <p>The deletion goes through {@code release} because the application's decorators may rewrite the key there. A
-     * separate internal method would bypass them and delete the wrong key.
+     * <p>The Spring Boot starter computes each cache value under a lock. An eviction deletes that lock, to tell a
+     * running computation that its value is stale.
+     *
+     * <p>The application may wrap {@code ReactiveRedisLocks} in a decorator that changes the keys, for example by
+     * adding a prefix. An internal delete method would bypass that decorator and delete the wrong key, so the eviction
+     * calls the public {@code release}.
      */
     public static final String ANY_OWNER = new String("redislock:any-owner");
 

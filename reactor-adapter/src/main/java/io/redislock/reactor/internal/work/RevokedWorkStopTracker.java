@@ -9,13 +9,17 @@ import org.jspecify.annotations.Nullable;
  * Tracks whether the work (the application's code under a lock) has really stopped after the lock was revoked. To
  * revoke a lock is to cancel its work from outside, so that the key becomes free.
  *
- * <p>Cancelled work can keep running for a while, for example to finish a slow database commit. So the library keeps
- * renewing the key until it releases the lock on behalf of the work. That release deletes the key only if the work is
- * known to have stopped. Otherwise the key is left to expire. If the work holds several keys, this applies to all of
- * them.
- *
- * <p>Only a blocking function, a coroutine or a transaction reports that it has stopped (see
- * {@link ActivityAwaitedAfterCancel}). A cancelled publisher gives no such signal.
+ * <p>Cancelled work can keep running for a while, for example to finish a slow database commit. Deleting the key during
+ * that time would let the next holder run alongside the work. So the library deletes the key only if the work is known
+ * to have stopped. That depends on which kind of code was running from the revocation until the cancel:
+ * <ul>
+ * <li>A blocking function, a coroutine or a transaction reports its end even after a cancel (see
+ *     {@link ActivityAwaitedAfterCancel}). The library renews the key until that report arrives, and then deletes the
+ *     key.
+ * <li>An ordinary publisher reports nothing after a cancel, so the library cannot know when it has stopped. The library
+ *     stops renewing the key and leaves it to expire.
+ * </ul>
+ * If the work holds several keys, these rules apply to all of them.
  *
  * <p>{@link WorkScope} extends this class to save one object per call.
  */
@@ -60,11 +64,11 @@ public abstract class RevokedWorkStopTracker {
     }
 
     /**
-     * Returns whether revoking the lock is known to have stopped the pipeline that runs under it.
+     * Returns whether revoking the lock is known to have stopped the Reactor pipeline that runs under that lock.
      *
-     * <p>The cancel arrives a moment after the revocation. In that gap, the current step (a blocking function,
-     * coroutine or transaction) may finish, and the next step may start. So the result is true only if a step ran from
-     * the revocation until the cancel.
+     * <p>Revoking first records the running steps (blocking functions, coroutines and transactions), and cancels the
+     * pipeline a moment later. The result is true if a recorded step was still running at that cancel. If the recorded
+     * steps had all finished, the pipeline may have moved on to a step whose end the library cannot observe.
      */
     public boolean wasStoppedByRevocation() {
         List<ActivityAwaitedAfterCancel> revoked = activitiesAtRevocation;
