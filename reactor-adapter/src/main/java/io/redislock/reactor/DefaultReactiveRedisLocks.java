@@ -11,7 +11,7 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.composed.UsingWhenLockTracker;
+import io.redislock.reactor.internal.composed.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.flight.SingleFlightRegistry;
 import io.redislock.reactor.internal.holding.CallbackThreadChooser;
@@ -28,7 +28,7 @@ import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.OutageReporter;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.waiting.LockTable;
-import io.redislock.reactor.internal.work.EngineHooks;
+import io.redislock.reactor.internal.work.EngineClockAndStatus;
 import io.redislock.reactor.internal.work.ThreadLocalRestoringSubscriber;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -52,7 +52,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     private final CallbackThreadChooser signals;
     private final HolderNoteWriter notes;
     private final LeaseServices leases;
-    private final EngineHooks engine;
+    private final EngineClockAndStatus engine;
     private final LockTable table;
     private final @Nullable Scheduler scheduler;
     private final String keyPrefix;
@@ -76,7 +76,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.notes = new HolderNoteWriter(settings.instanceName(), store);
         this.leases = new LeaseServices(store, tokens, time, closing, signals, table, notes,
                 settings.fencingRetention());
-        this.engine = new EngineHooks(time, admission::spareCapacityForParallelAcquisitions,
+        this.engine = new EngineClockAndStatus(time, admission::spareCapacityForParallelAcquisitions,
                 closing::mustRejectAcquisition);
         this.scheduler = settings.scheduler();
         this.keyPrefix = settings.keyPrefix();
@@ -215,7 +215,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
             lockKey.companion(); // throws if the key cannot have one
         }
         // An owned acquisition keeps its context, which an operator such as cache() would empty on a cancel.
-        return Mono.deferContextual(context -> UsingWhenLockTracker.findResponsibleForRelease(context) == null
+        return Mono.deferContextual(context -> UsingWhenLocksToRelease.findResponsibleForRelease(context) == null
                 ? acquisition(lockKey, options, emptyWhenBusy)
                 : acquisition(lockKey, options.aroundWork(), emptyWhenBusy).contextWrite(Function.identity()));
     }

@@ -40,7 +40,7 @@ final class LockHandle implements RedisLock, UndecoratedGrantedLock {
     }
 
     RedisLock asJobOfLeader() {
-        holder.markAsLeaderJob();
+        holder.markAsNestedInLeaderWork();
         return this;
     }
 

@@ -3,7 +3,7 @@ package io.redislock.reactor;
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.internal.composed.ReentrantJoinAndDeadlockCheck;
-import io.redislock.reactor.internal.composed.UsingWhenLockTracker;
+import io.redislock.reactor.internal.composed.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
@@ -11,7 +11,7 @@ import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.waiting.Waiter;
 import io.redislock.reactor.internal.work.CallContext;
-import io.redislock.reactor.internal.work.EngineHooks;
+import io.redislock.reactor.internal.work.EngineClockAndStatus;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
@@ -30,7 +30,7 @@ import reactor.util.context.ContextView;
  * @param scheduler the scheduler on which the application wants to receive results, or {@code null} if it has
  *     configured none
  */
-record LockHandleAcquisition(LeaseServices leaseServices, EngineHooks engine, ShutdownPhaseTracker shutdown,
+record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus engine, ShutdownPhaseTracker shutdown,
         LockTable table, LockOptions options, Waiter waiter,
         @Nullable Scheduler scheduler) implements MonoDiscardOnCancel.Source<RedisLock> {
 
@@ -48,7 +48,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineHooks engine, Sh
                 multiKeyPart.attachEngine(engine);
                 waiter.setWaitingCallback(multiKeyPart::onWaitStarted);
             }
-            UsingWhenLockTracker locksToRelease = UsingWhenLockTracker.findEnclosing(context);
+            UsingWhenLocksToRelease locksToRelease = UsingWhenLocksToRelease.findEnclosing(context);
             if (locksToRelease != null) {
                 AtomicBoolean isFirstBusy = new AtomicBoolean(true);
                 waiter.setWaitingCallback(() ->
@@ -62,11 +62,11 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineHooks engine, Sh
                     .joinEnclosingLease(enclosing, context);
             Mono<RedisLock> lock = joined == null ? acquireOwnLease(multiKeyPart != null)
                     : emitUnlessClosing(joined, nested, context);
-            return nested ? lock : acquireAsJobOfLeader(lock, enclosing, multiKeyPart, context);
+            return nested ? lock : coordinateLeaderJobWithShutdown(lock, enclosing, multiKeyPart, context);
         });
     }
 
-    private void checkSelfDeadlockAndReportWait(UsingWhenLockTracker locksToRelease,
+    private void checkSelfDeadlockAndReportWait(UsingWhenLocksToRelease locksToRelease,
             CallContext.@Nullable MultiKeyCallbacks multiKeyPart, boolean isFirstBusy) {
         locksToRelease.checkForSelfDeadlock(leaseServices, waiter.key(), isFirstBusy, engine.time().nanoTime());
         if (multiKeyPart != null) {
@@ -104,7 +104,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineHooks engine, Sh
      * <p>If the acquisition fails because of a shutdown, the error is delayed until the leadership has ended. An
      * immediate error would fail the leader's work and cancel its other jobs.
      */
-    private Mono<RedisLock> acquireAsJobOfLeader(Mono<RedisLock> lock, WorkScope term,
+    private Mono<RedisLock> coordinateLeaderJobWithShutdown(Mono<RedisLock> lock, WorkScope term,
             CallContext.@Nullable MultiKeyCallbacks multiKeyPart, ContextView context) {
         return lock.map(job -> ((LockHandle) job).asJobOfLeader()).onErrorResume(
                 error -> error instanceof LockUnavailableException && shutdown.mustRejectAcquisition(false), error -> {
@@ -116,7 +116,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineHooks engine, Sh
                         // during that delay.
                         multiKeyPart.releaseAllAndAbort(rejection);
                     }
-                    return UsingWhenLockTracker.abortEnclosingAcquisitions(context, rejection);
+                    return UsingWhenLocksToRelease.abortEnclosingAcquisitions(context, rejection);
                 });
     }
 
@@ -127,7 +127,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineHooks engine, Sh
 
     @Override
     public void delivered(RedisLock lock, ContextView context) {
-        UsingWhenLockTracker locksToRelease = UsingWhenLockTracker.findResponsibleForRelease(context);
+        UsingWhenLocksToRelease locksToRelease = UsingWhenLocksToRelease.findResponsibleForRelease(context);
         if (locksToRelease != null) {
             if (!locksToRelease.tryAdd((LockHandle) lock, lock, options.isFinishOnCancel())) {
                 abandon(lock, context);

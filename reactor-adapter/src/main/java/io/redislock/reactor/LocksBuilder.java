@@ -14,10 +14,10 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.LockScript;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.inspection.DefaultInstanceName;
+import io.redislock.reactor.internal.lettuce.ApplicationRedisClientSource;
 import io.redislock.reactor.internal.lettuce.ClientSourceConnector;
 import io.redislock.reactor.internal.lettuce.EvictionPolicyCheck;
 import io.redislock.reactor.internal.lettuce.LettuceLockStore;
-import io.redislock.reactor.internal.lettuce.RedisClientSource;
 import io.redislock.reactor.internal.lettuce.TokenRedraw;
 import io.redislock.reactor.internal.lettuce.cluster.OwnClusterConnections;
 import io.redislock.reactor.internal.lettuce.connection.ConnectAttempt;
@@ -44,7 +44,7 @@ import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 
 /** Collects the settings and connects. */
-final class LocksBuilder implements ReactiveRedisLocks.Builder, RedisClientSource.ClientSourceSetter {
+final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedisClientSource.ClientSourceSetter {
 
     /** How long a majority of servers may take to connect, unless the command timeout is longer. */
     private static final Duration CONNECTING = Duration.ofSeconds(15);
@@ -96,7 +96,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, RedisClientSourc
     }
 
     @Override
-    public void useClientSource(RedisClientSource source) {
+    public void useClientSource(ApplicationRedisClientSource source) {
         AbstractRedisClient first = Objects.requireNonNull(source.currentClient(), "the source has a client");
         access = settings -> new ClientSourceConnector(first, source, (origin, own) ->
                 origin instanceof RedisClusterClient cluster

@@ -6,7 +6,7 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.TakeReply;
-import io.redislock.reactor.internal.composed.UsingWhenLockTracker;
+import io.redislock.reactor.internal.composed.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.holding.CallbackThreadChooser;
 import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.holding.OwnedKey;
@@ -122,7 +122,8 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
     private <T> Mono<T> refusal(LockKey key, @Nullable WorkScope term, ContextView context) {
         Throwable closed = Unavailable.closed(key);
         return term == null ? Mono.error(closed)
-                : UsingWhenLockTracker.abortEnclosingAcquisitions(context, closing.failAfterLeaderTerm(term, closed));
+                : UsingWhenLocksToRelease.abortEnclosingAcquisitions(context,
+                        closing.failAfterLeaderTerm(term, closed));
     }
 
     /** Releases in the background a key that was certainly taken. */

@@ -108,7 +108,7 @@ final class SimulatedStore implements LockStore, InFlightLimiterProvider, Proces
 
     @Override
     public Mono<Answer<SharedKeyBatch.Reply>> runBatch(LockKey key, SharedKeyBatch batch, Duration timeout) {
-        return send("batch", key, batch.encodeChanges() + batch.tokens(), timeout, redis -> {
+        return send("batch", key, batch.encodeReleasesAndExtensions() + batch.tokens(), timeout, redis -> {
             SharedKeyBatch.Reply reply = redis.run(key, batch);
             if (IntStream.range(0, reply.changeReplies().size())
                     .anyMatch(at -> reply.changeReplies().get(at) == OwnedReply.DONE
@@ -192,7 +192,7 @@ final class SimulatedStore implements LockStore, InFlightLimiterProvider, Proces
     }
 
     @Override
-    public Mono<Answer<Optional<String>>> readNode(String key) {
+    public Mono<Answer<Optional<String>>> readAndWatchNode(String key) {
         return link.send("get", key, KEY_LIFETIME, redis -> redis.get(key))
                 .doOnNext(answer -> link.subscriptions()
                         .ifPresent(subscriptions ->

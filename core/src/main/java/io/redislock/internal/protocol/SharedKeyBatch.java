@@ -53,7 +53,7 @@ public record SharedKeyBatch(List<ReleaseOrExtension> changes, List<OwnerToken> 
     /**
      * Encodes all changes as a single script argument: operation, milliseconds and owner value, separated by spaces.
      */
-    public String encodeChanges() {
+    public String encodeReleasesAndExtensions() {
         StringBuilder text = new StringBuilder();
         changes.forEach(change -> text.append(change.operation.wireName).append(' ').append(change.expiry.toMillis())
                 .append(' ').append(change.owner).append(' '));

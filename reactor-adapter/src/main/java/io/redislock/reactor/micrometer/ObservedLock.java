@@ -4,7 +4,7 @@ import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.LockState;
 import io.redislock.reactor.RedisLock;
-import io.redislock.reactor.internal.composed.UsingWhenLockTracker;
+import io.redislock.reactor.internal.composed.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.work.ExpectedLockDeletionMarker;
 import io.redislock.reactor.internal.work.WorkContext;
 import java.time.Duration;
@@ -31,7 +31,7 @@ record ObservedLock(RedisLock lock, LockObservation lease) implements RedisLock,
 
     /** If an operator drops this handle, {@link RedisLock#usingWhen} releases only the lock behind it. */
     RedisLock endingWithItsOwner(ContextView acquisition) {
-        UsingWhenLockTracker owner = UsingWhenLockTracker.findResponsibleForRelease(acquisition);
+        UsingWhenLocksToRelease owner = UsingWhenLocksToRelease.findResponsibleForRelease(acquisition);
         if (owner != null) {
             owner.disposeAfterRelease(new Disposable() {
                 @Override

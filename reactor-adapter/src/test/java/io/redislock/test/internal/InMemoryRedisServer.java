@@ -58,7 +58,7 @@ public final class InMemoryRedisServer {
         }
         InMemorySharedKey copy = new InMemorySharedKey(shared.sharing(), this::now);
         shared.toStoredLock().leases()
-                .forEach((owner, millis) -> copy.trySetLeaseExpiry(owner, Duration.ofMillis(millis), false));
+                .forEach((owner, millis) -> copy.tryAddOrUpdateLease(owner, Duration.ofMillis(millis), false));
         return new InMemoryRedisSession.Entry(entry.value(), copy.latestLeaseExpiryNanos(), copy);
     }
 

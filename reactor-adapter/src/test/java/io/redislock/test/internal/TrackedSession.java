@@ -38,7 +38,7 @@ public final class TrackedSession extends InMemoryRedisSession {
         for (SharedKeyBatch.ReleaseOrExtension change : batch.changes()) {
             boolean owned = shared.hasLeaseOf(change.owner());
             replies.add(owned ? OwnedReply.DONE : OwnedReply.ABSENT);
-            changed |= owned && shared.trySetLeaseExpiry(change.owner(), change.expiry(),
+            changed |= owned && shared.tryAddOrUpdateLease(change.owner(), change.expiry(),
                     change.operation() == ReleaseOrExtensionKind.PROLONG);
         }
         int before = shared.leaseCount();

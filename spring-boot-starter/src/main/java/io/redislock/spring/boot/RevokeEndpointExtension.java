@@ -68,17 +68,17 @@ record RevokeEndpointExtension(ReactiveRedisLocks locks) {
         return locks.holds().stream().filter(held -> held.revoked() && held.key().equals(key))
                 .map(LocalHold::waitsFor).max(Comparator.naturalOrder())
                 .filter(stage -> stage != LocalHold.Stage.WORK)
-                .map(stage -> buildResponse(true, "waitsFor", stage))
-                .or(() -> revokedKeyTime.timeUntilFree().map(time -> buildResponse(true, "freeIn", time)))
+                .map(stage -> buildResponseBodyWithField(true, "waitsFor", stage))
+                .or(() -> revokedKeyTime.timeUntilFree().map(time -> buildResponseBodyWithField(true, "freeIn", time)))
                 .orElse(Map.of("revoked", true));
     }
 
     private Mono<Map<String, Object>> buildNotRevokedResponseWithHolders(String key) {
-        return locks.inspect(key).map(info -> buildResponse(false, "holders", info.holders()))
+        return locks.inspect(key).map(info -> buildResponseBodyWithField(false, "holders", info.holders()))
                 .timeout(INSPECT_TIMEOUT).onErrorReturn(Map.of("revoked", false));
     }
 
-    private static Map<String, Object> buildResponse(boolean revoked, String field, Object value) {
+    private static Map<String, Object> buildResponseBodyWithField(boolean revoked, String field, Object value) {
         Map<String, Object> response = new LinkedHashMap<>(Map.of("revoked", revoked));
         response.put(field, value);
         return response;

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
-import io.redislock.reactor.internal.work.EngineHooks;
+import io.redislock.reactor.internal.work.EngineClockAndStatus;
 import io.redislock.testsupport.Await;
 import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
@@ -85,7 +85,8 @@ class SilentDatabaseTest extends TransactionFixture {
             Object result = method.invoke(locks, arguments);
             return !method.getName().equals("acquireOrFail") ? result : Mono.deferContextual(context ->
                     ((Mono<?>) result).doOnNext(lock -> CallContext.of(context).acquiringScope()
-                            .setClockAndShutdownCheck(EngineHooks.withoutEngine(capturing, () -> false), false)));
+                            .setClockAndShutdownCheck(EngineClockAndStatus.withoutEngine(capturing, () -> false),
+                                    false)));
         });
     }
 

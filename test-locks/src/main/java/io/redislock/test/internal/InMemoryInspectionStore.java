@@ -23,13 +23,13 @@ public abstract class InMemoryInspectionStore implements InspectionStore {
     }
 
     @Override
-    public Mono<String> readNote(LockKey key, String owner, Duration timeout) {
+    public Mono<String> readHolderNote(LockKey key, String owner, Duration timeout) {
         String note = HolderNote.noteKeyFor(key, owner);
         return send(note, timeout, redis -> redis.get(note)).flatMap(Mono::justOrEmpty);
     }
 
     @Override
-    public Mono<Void> setNote(LockKey key, String owner, String text, long lifeMillis, Duration timeout) {
+    public Mono<Void> setHolderNote(LockKey key, String owner, String text, long lifeMillis, Duration timeout) {
         String note = HolderNote.noteKeyFor(key, owner);
         return send(note, timeout, redis -> {
             if (lifeMillis == 0) {

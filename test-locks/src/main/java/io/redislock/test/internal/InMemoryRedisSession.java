@@ -193,7 +193,7 @@ public class InMemoryRedisSession {
     private void writeLease(LockKey key, @Nullable Entry held, String value, Duration expiry, boolean neverShorten) {
         InMemorySharedKey shared = findOrCreateSharedKey(key, held);
         if (shared != null) {
-            if (shared.trySetLeaseExpiry(value, expiry, neverShorten)) {
+            if (shared.tryAddOrUpdateLease(value, expiry, neverShorten)) {
                 storeOrDeleteIfExpired(key, shared);
             }
         } else if (!neverShorten || held == null || held.expiresAtNanos() < deadlineAfter(expiry)

@@ -82,7 +82,7 @@ final class InMemorySharedKey {
      * Sets the expiry of the owner's lease, adding the lease if it is missing. Returns false, and changes nothing, if
      * {@code neverShorten} is set and the lease already lasts at least that long.
      */
-    boolean trySetLeaseExpiry(String owner, Duration expiry, boolean neverShorten) {
+    boolean tryAddOrUpdateLease(String owner, Duration expiry, boolean neverShorten) {
         long deadline = nanoClock.getAsLong() + expiry.toNanos();
         if (neverShorten && pruneAndGetLeases().getOrDefault(owner, Long.MIN_VALUE) >= deadline) {
             return false;

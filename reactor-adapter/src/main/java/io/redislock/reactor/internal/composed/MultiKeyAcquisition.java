@@ -11,7 +11,7 @@ import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.work.CallContext;
-import io.redislock.reactor.internal.work.EngineHooks;
+import io.redislock.reactor.internal.work.EngineClockAndStatus;
 import io.redislock.reactor.internal.work.ThreadLocalRestoringSubscriber;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -210,7 +210,7 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
     /** Releases all keys, and then ends the acquisition as {@code terminalSignal} does: empty or with an error. */
     private void releaseAllAndEnd(Mono<?> terminalSignal, Steps steps) {
         settled = true;
-        Mono<Void> release = removePartsFrom(0, steps);
+        Mono<Void> release = removePartsAndPrepareRelease(0, steps);
         // hide() keeps then() from evaluating a Mono.error inline. Inline, an error that Reactor treats as fatal, such
         // as a LinkageError, would be thrown and never reach the subscriber.
         Mono<?> hidden = terminalSignal.hide();
@@ -219,7 +219,7 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
 
     private void releasePartsFrom(int index, Steps steps) {
         if (index < parts.size()) {
-            steps.then(removePartsFrom(index, steps)::subscribe);
+            steps.then(removePartsAndPrepareRelease(index, steps)::subscribe);
         }
     }
 
@@ -227,7 +227,7 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
      * Removes the key acquisitions from the given index onward and cancels those that are still waiting. Returns a
      * {@code Mono} that releases the locks which the removed acquisitions already hold.
      */
-    private Mono<Void> removePartsFrom(int index, Steps steps) {
+    private Mono<Void> removePartsAndPrepareRelease(int index, Steps steps) {
         List<KeyAcquisition> later = parts.subList(index, parts.size());
         later.stream().filter(part -> part.lock == null).forEach(part -> steps.then(part.acquireSubscription::dispose));
         List<RedisLock> dropped = acquiredLocksOf(later);
@@ -273,7 +273,7 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         }
 
         @Override
-        public void attachEngine(EngineHooks engine) {
+        public void attachEngine(EngineClockAndStatus engine) {
             servedByEngine = true;
             budget.startClock(engine.time());
             // The request has reached the library's real implementation rather than a mock, so keys may now be

@@ -17,7 +17,7 @@ import reactor.util.context.Context;
 
 /**
  * Wraps the {@code Mono} that acquires the locks for {@code RedisLock.usingWhen}, so that no lock can leak. A
- * {@link UsingWhenLockTracker} records every lock that the {@code Mono} acquires.
+ * {@link UsingWhenLocksToRelease} records every lock that the {@code Mono} acquires.
  *
  * <p>If the {@code Mono} fails, completes empty or is cancelled, this class releases the locks. Otherwise it emits them
  * as one {@link UsingWhenLockLossGuard}, which {@link GuardedWorkOperator} releases after the application's work.
@@ -56,13 +56,13 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
             implements CoreSubscriber<RedisLock> {
 
         private final CoreSubscriber<? super UsingWhenLockLossGuard> actual;
-        private final UsingWhenLockTracker locksToRelease;
+        private final UsingWhenLocksToRelease locksToRelease;
         private final AtomicBoolean outcomeClaimed = new AtomicBoolean();
         private final Context context;
 
         AcquisitionSubscriber(CoreSubscriber<? super UsingWhenLockLossGuard> actual) {
             this.actual = actual;
-            this.locksToRelease = new UsingWhenLockTracker(actual.currentContext(), this::abortAcquisition);
+            this.locksToRelease = new UsingWhenLocksToRelease(actual.currentContext(), this::abortAcquisition);
             this.context = locksToRelease.addToContext(actual.currentContext());
         }
 

@@ -11,7 +11,7 @@ import reactor.core.publisher.Mono;
 
 /**
  * Cancels the work of a {@code RedisLock.usingWhen} if one of its locks is lost, for example by expiring. This applies
- * to all locks that the call held when the work began, as recorded by its {@link UsingWhenLockTracker}. Releasing a
+ * to all locks that the call held when the work began, as recorded by its {@link UsingWhenLocksToRelease}. Releasing a
  * lock does not count as losing it, so the work may release some of the locks early.
  */
 final class UsingWhenLockLossGuard implements LockProtectingWork {
@@ -20,7 +20,7 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
     private final List<RedisLock> otherLocks;
     private final RedisLock allLocks;
     private final boolean finishOnCancel;
-    private final UsingWhenLockTracker locksToRelease;
+    private final UsingWhenLocksToRelease locksToRelease;
 
     /**
      * Creates the guard for the locks of one {@code RedisLock.usingWhen}. The {@code Mono} passed to {@code usingWhen}
@@ -30,7 +30,7 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
      * @param otherLocks all other locks that the {@code Mono} has acquired, including any lock inside such a wrapper
      */
     UsingWhenLockLossGuard(RedisLock emittedLock, List<RedisLock> otherLocks, boolean finishOnCancel,
-            UsingWhenLockTracker locksToRelease) {
+            UsingWhenLocksToRelease locksToRelease) {
         this.emittedLock = emittedLock;
         this.otherLocks = otherLocks;
         this.allLocks = otherLocks.isEmpty() ? emittedLock
@@ -64,7 +64,7 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
 
     /**
      * Returns a {@code Mono} that releases all locks. Subscribe to it at once: calling this method already makes the
-     * {@link UsingWhenLockTracker} forget the locks, so nothing else will release them.
+     * {@link UsingWhenLocksToRelease} forget the locks, so nothing else will release them.
      */
     @Override
     public Mono<Boolean> release() {

@@ -2,7 +2,7 @@ package io.redislock.reactor.internal.flight;
 
 import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.LockKey;
-import io.redislock.reactor.internal.composed.UsingWhenLockTracker;
+import io.redislock.reactor.internal.composed.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.holding.CallbackThreadChooser;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.overload.AdmissionControl;
@@ -62,7 +62,7 @@ public final class SingleFlightRegistry {
                     : joinOrStartFlightUnlessClosing(loader, lockRunner, key, nested)
                             .onErrorResume(failure -> isRejectedByClosing(failure, nested),
                             rejection -> nested || enclosing == null ? Mono.error(rejection)
-                                    : UsingWhenLockTracker.abortEnclosingAcquisitions(context,
+                                    : UsingWhenLocksToRelease.abortEnclosingAcquisitions(context,
                                             shutdown.failAfterLeaderTerm(enclosing, rejection)))));
         }));
     }

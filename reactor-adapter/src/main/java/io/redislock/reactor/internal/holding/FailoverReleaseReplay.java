@@ -174,7 +174,8 @@ final class FailoverReleaseReplay {
 
         private final Object identity;
         private final ReleaseReplayPacer pacer = new ReleaseReplayPacer(clock, throttle);
-        private final RecentReleasesForReplay releases = new RecentReleasesForReplay(clock, pacer::isRateLimited);
+        private final RecentReleasesForReplay releases = new RecentReleasesForReplay(clock,
+                pacer::isServerRateLimitConfirmed);
         private final Disposable.Swap runningPass = Disposables.swap();
         private final Disposable.Swap sweepTimer = Disposables.swap();
 

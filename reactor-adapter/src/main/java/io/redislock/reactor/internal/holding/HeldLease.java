@@ -263,7 +263,7 @@ public final class HeldLease extends HeldLeaseState {
     /** @param release whether to release the key afterwards. Work that still runs does so itself, when it ends. */
     private void announce(LockLoss reason, boolean release, Runnable report) {
         ShutdownPhaseTracker.PendingOperation announcing = leases.shutdown.delayClose();
-        lost.announceLoss(reason, clock().applicationCodeExecutor()::runLossHandler, report, () -> {
+        lost.announceLoss(reason, clock().applicationCodeExecutor()::offloadLossHandler, report, () -> {
             if (!holders().isWorkRunning()) {
                 if (release) {
                     releaseNow(context());

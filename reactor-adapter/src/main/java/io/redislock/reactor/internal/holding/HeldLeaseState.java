@@ -179,7 +179,7 @@ public abstract class HeldLeaseState {
      * work, such as a plain publisher, never reports its end after a cancellation. This method returns true for such
      * work, because the lock might otherwise never be freed.
      */
-    boolean isAbandonedAfterRevocation() {
+    boolean mustStopRenewingAfterRevocation() {
         return mustLeaveKeyToExpire() && holders.runningActivities().isEmpty();
     }
 }

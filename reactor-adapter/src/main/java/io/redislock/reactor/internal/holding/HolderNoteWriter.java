@@ -123,7 +123,7 @@ public final class HolderNoteWriter {
 
         void writeWithTtl(Duration ttl) {
             OwnedKey owned = held.ownedKey();
-            Mono.defer(() -> store.inspection().setNote(owned.key(), owned.value(), text,
+            Mono.defer(() -> store.inspection().setHolderNote(owned.key(), owned.value(), text,
                             Math.max(0, ttl.toMillis()), owned.options().commandTimeout()))
                     .contextWrite(held.context())
                     .subscribe(null, failure -> {

@@ -268,7 +268,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
                     : HolderExitStatus.LEFT_LAST;
         }
 
-        public void markAsLeaderJob() {
+        public void markAsNestedInLeaderWork() {
             leaderJob = true;
         }
 

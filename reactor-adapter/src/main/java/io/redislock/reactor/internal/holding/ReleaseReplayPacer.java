@@ -67,7 +67,7 @@ final class ReleaseReplayPacer {
         this.throttle = throttle;
     }
 
-    synchronized boolean isRateLimited() {
+    synchronized boolean isServerRateLimitConfirmed() {
         return rateLimit == RateLimitCertainty.CONFIRMED;
     }
 

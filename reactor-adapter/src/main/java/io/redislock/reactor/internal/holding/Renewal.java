@@ -85,7 +85,7 @@ final class Renewal extends Deadline {
 
     @Override
     protected void due() {
-        if (!held.lease().isHeld() || held.isAbandonedAfterRevocation()) {
+        if (!held.lease().isHeld() || held.mustStopRenewingAfterRevocation()) {
             return;
         }
         if (handle.get() == null) {

@@ -62,7 +62,7 @@ public record InspectCall(LockStore store, TimeSource clock, ShutdownPhaseTracke
         table.holders(key).forEach(held -> notes.put(held.ownedKey().value(), localNotes.createNoteFor(held)));
         return Flux.fromIterable(stored.leases().keySet())
                 .filter(owner -> !notes.containsKey(owner))
-                .flatMap(owner -> store.inspection().readNote(key, owner, options.commandTimeout())
+                .flatMap(owner -> store.inspection().readHolderNote(key, owner, options.commandTimeout())
                         .doOnNext(text -> HolderNote.parse(text).ifPresent(note -> notes.put(owner, note)))
                         .onErrorComplete(), MAX_CONCURRENT_NOTE_READS)
                 .takeUntilOther(clock.delay(options.commandTimeout()));

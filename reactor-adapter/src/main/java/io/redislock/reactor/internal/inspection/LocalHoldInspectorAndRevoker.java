@@ -89,6 +89,6 @@ public final class LocalHoldInspectorAndRevoker {
      */
     private static LocalHold.Stage stageOf(ActivityAwaitedAfterCancel activity, HeldLease held) {
         LocalHold.Stage current = activity.stage();
-        return current == LocalHold.Stage.WORK && held.isRevoked() ? activity.stageAfterStop() : current;
+        return current == LocalHold.Stage.WORK && held.isRevoked() ? activity.stageWhileStopping() : current;
     }
 }

@@ -20,8 +20,8 @@ import reactor.core.scheduler.Schedulers;
 
 /**
  * Opens the library's connections to Redis when the application may replace its Lettuce client at runtime. A
- * {@link RedisClientSource} supplies the application's current client. The Spring Boot starter uses this class, so that
- * the locks survive a restart of the connection factory.
+ * {@link ApplicationRedisClientSource} supplies the application's current client. The Spring Boot starter uses this
+ * class, so that the locks survive a restart of the connection factory.
  *
  * <p>The connections are opened by a {@link DedicatedEventLoopClient}, a copy of the application's client with its own
  * event loops. When the application shuts its client down, the copy is shut down too.
@@ -31,7 +31,7 @@ import reactor.core.scheduler.Schedulers;
  */
 public final class ClientSourceConnector extends OwnConnections {
 
-    private final RedisClientSource source;
+    private final ApplicationRedisClientSource source;
     private final BiFunction<AbstractRedisClient, RedisClient, OwnConnections> connectorFactory;
     /**
      * The last Lettuce client that {@code source} returned and that was not shut down at the time. Initially, it is the
@@ -46,7 +46,7 @@ public final class ClientSourceConnector extends OwnConnections {
      * @param connectorFactory creates the connector for one client. Its arguments are the application's client and the
      *     library's copy of that client. It may block.
      */
-    public ClientSourceConnector(AbstractRedisClient first, RedisClientSource source,
+    public ClientSourceConnector(AbstractRedisClient first, ApplicationRedisClientSource source,
             BiFunction<AbstractRedisClient, RedisClient, OwnConnections> connectorFactory) {
         super(first);
         this.source = source;

@@ -33,8 +33,9 @@ import reactor.util.retry.Retry;
  *                                          ^------ new client is shut down ------'
  * </pre>
  *
- * <p>The application's {@link RedisClientSource} supplies the client. It may block, as in Spring Cloud's refresh scope,
- * so never call it when sending or resending a command. Sending only checks whether the client is shut down.
+ * <p>The application's {@link ApplicationRedisClientSource} supplies the client. It may block, as in Spring Cloud's
+ * refresh scope, so never call it when sending or resending a command. Sending only checks whether the client is shut
+ * down.
  *
  * <p>Instead, a thread that may block polls the source. It polls frequently while there is no client. Otherwise it
  * polls once a second, because the source may switch clients without shutting the old one down.
@@ -181,7 +182,7 @@ final class ClientSwitchingConnections implements Connections {
     }
 
     private Mono<?> awaitClient(CurrentClientRoute waiting) {
-        return sourceClient.doOnError(cause -> recordConnectFailure(waiting, cause))
+        return sourceClient.doOnError(cause -> rememberLastConnectFailure(waiting, cause))
                 // Keep asking for the Lettuce client. Ask again soon if the connection factory is merely stopped. Wait
                 // longer after any other failure, such as a bean that cannot be created.
                 .retryWhen(Retry.from(failures -> failures.concatMap(failed ->
@@ -202,11 +203,11 @@ final class ClientSwitchingConnections implements Connections {
                 // Store or close the new connections before they reach retryWhen. That operator can drop a value, and
                 // dropped connections would stay open forever.
                 .doOnNext(fresh -> adoptOrCloseNewConnections(next, fresh))
-                .doOnError(cause -> recordConnectFailure(next, cause))
+                .doOnError(cause -> rememberLastConnectFailure(next, cause))
                 .retryWhen(new FailedFeatureRetryBackoff(TimeSource.SYSTEM, RETRY_DELAY, GRACE_PERIOD).asRetrySpec());
     }
 
-    private synchronized void recordConnectFailure(CurrentClientRoute attemptedRoute, Throwable cause) {
+    private synchronized void rememberLastConnectFailure(CurrentClientRoute attemptedRoute, Throwable cause) {
         if (route == attemptedRoute) {
             lastFailure = cause;
         }

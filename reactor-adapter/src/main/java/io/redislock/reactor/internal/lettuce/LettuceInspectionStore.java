@@ -84,7 +84,7 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
      *
      * @param sought the values of the holders that the caller is looking for
      */
-    Mono<Set<String>> readCurrentOwnerValues(LockKey key, Set<String> sought, Duration timeout) {
+    Mono<Set<String>> readCurrentLockHolders(LockKey key, Set<String> sought, Duration timeout) {
         return runReadScript(READ_OWNERS_SCRIPT, key, timeout).mapNotNull(reply -> {
             boolean readOnly = reply.startsWith(READ_ONLY_PREFIX);
             Set<String> owners = parseStoredLock(readOnly ? reply.substring(READ_ONLY_PREFIX.length()) : reply).leases()
@@ -107,13 +107,13 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
     }
 
     @Override
-    public Mono<String> readNote(LockKey key, String owner, Duration timeout) {
+    public Mono<String> readHolderNote(LockKey key, String owner, Duration timeout) {
         return sendRequest(StoreRequest.eval(READ_NOTE_SCRIPT, noteKey(key, owner)), true, timeout)
                 .flatMap(Mono::justOrEmpty);
     }
 
     @Override
-    public Mono<Void> setNote(LockKey key, String owner, String text, long lifeMillis, Duration timeout) {
+    public Mono<Void> setHolderNote(LockKey key, String owner, String text, long lifeMillis, Duration timeout) {
         String note = noteKey(key, owner);
         return lifeMillis == 0 ? sendRequest(StoreRequest.expire(note, "0"), true, timeout).then()
                 : sendRequest(StoreRequest.set(note, text, Long.toString(lifeMillis)), true, timeout).then();

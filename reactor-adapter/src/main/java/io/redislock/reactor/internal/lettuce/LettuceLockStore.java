@@ -202,7 +202,7 @@ public final class LettuceLockStore implements LockStore, InFlightLimiterProvide
 
     @Override
     public Mono<Set<String>> owners(LockKey key, boolean shared, Set<String> sought, Duration timeout) {
-        return new LettuceInspectionStore(connections).readCurrentOwnerValues(key, sought, timeout);
+        return new LettuceInspectionStore(connections).readCurrentLockHolders(key, sought, timeout);
     }
 
     @Override

@@ -62,7 +62,7 @@ record LettuceQueueStore(Connections connections, String lockKey, @Nullable PubS
     }
 
     @Override
-    public Mono<Answer<Optional<String>>> readNode(String key) {
+    public Mono<Answer<Optional<String>>> readAndWatchNode(String key) {
         String node = queueKeyInLockSlot(key);
         Mono<Answer<Optional<String>>> read = sendRequest(StoreRequest.get(node));
         PubSubNotifyingCommandRunner untracked = pubSub;

@@ -67,7 +67,7 @@ record ReadLockAndPermitCommands(Connections connections, PubSubNotifyingCommand
     public Mono<Answer<SharedKeyBatch.Reply>> runBatch(LockKey key, SharedKeyBatch batch, Duration timeout) {
         String[] values = {"batch", key.sharing().redisValuePrefix(), Long.toString(batch.expiry().toMillis()),
             batch.tokens().stream().map(OwnerToken::value).collect(Collectors.joining()),
-            Integer.toString(key.sharing().maxHolders()), batch.encodeChanges()};
+            Integer.toString(key.sharing().maxHolders()), batch.encodeReleasesAndExtensions()};
         Function<StoreRequest<List<Long>>, Mono<Answer<SharedKeyBatch.Reply>>> call =
                 request -> new StoreCall<>(connections, request, batch::parseReply, timeout)
                         .as(batch.tokens().isEmpty() ? Purpose.OTHER : Purpose.ACQUISITION);

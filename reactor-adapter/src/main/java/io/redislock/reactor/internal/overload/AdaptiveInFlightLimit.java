@@ -35,7 +35,7 @@ final class AdaptiveInFlightLimit {
 
     AdaptiveInFlightLimit(int maxLimit, long now) {
         this.maxLimit = Math.max(1, Math.min(MAX_LIMIT, maxLimit));
-        resize(INITIAL_LIMIT);
+        setLimitWithinBounds(INITIAL_LIMIT);
         this.lastShrinkCheckNanos = now;
     }
 
@@ -43,7 +43,7 @@ final class AdaptiveInFlightLimit {
         return maxLimit;
     }
 
-    private void resize(double wanted) {
+    private void setLimitWithinBounds(double wanted) {
         limit = (int) Math.min(maxLimit, Math.max(MIN_LIMIT, wanted));
     }
 
@@ -68,7 +68,7 @@ final class AdaptiveInFlightLimit {
         peakInFlight = Math.max(peakInFlight, inFlight);
         if (now - lastShrinkCheckNanos > SHRINK_CHECK_INTERVAL_NANOS) {
             if (peakInFlight < limit / 2) {
-                resize(Math.max(INITIAL_LIMIT, 2 * peakInFlight));
+                setLimitWithinBounds(Math.max(INITIAL_LIMIT, 2 * peakInFlight));
                 latestLatencyNanos = 0;
             }
             lastShrinkCheckNanos = now;
@@ -99,7 +99,7 @@ final class AdaptiveInFlightLimit {
                     roundTripNanos + Math.min(MAX_ADDED_LATENCY_NANOS, timeoutNanos / 8));
             double step = Math.max(1 / MAX_RESIZE_FACTOR,
                     Math.min(MAX_RESIZE_FACTOR, target / Math.max(1, latencyNanos)));
-            resize(limit * step);
+            setLimitWithinBounds(limit * step);
         }
     }
 }

@@ -15,7 +15,7 @@ final class CommandQueue {
         return first;
     }
 
-    void add(QueuedCommand command) {
+    void addLast(QueuedCommand command) {
         command.queue = this;
         link(last, command);
         link(command, null);

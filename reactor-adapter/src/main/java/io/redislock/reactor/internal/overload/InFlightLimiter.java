@@ -98,7 +98,7 @@ public final class InFlightLimiter {
         deadlines.set(command, Duration.ofNanos(command.timeoutNanos));
         command.stateEnteredNanos = now;
         command.stallNanos = stallClock.totalStallNanos();
-        queueFor(urgent).add(command);
+        queueFor(urgent).addLast(command);
         return false;
     }
 
@@ -236,7 +236,7 @@ public final class InFlightLimiter {
         for (QueuedCommand command = ordinaryQueue.first(); command != null && command.timeoutNanos < silenceNanos;
                 command = ordinaryQueue.first()) {
             ordinaryQueue.remove(command);
-            outageBacklog.add(command);
+            outageBacklog.addLast(command);
             // The command is now in a low-priority queue, where it could wait forever if the load stays high. So limit
             // its remaining time in the queue to the length of its command timeout.
             command.maxWaitNanos = Math.min(command.maxWaitNanos,

@@ -139,7 +139,7 @@ public final class CrossProcessContentionState {
         timeSliceStarted = false;
         onRivalSeen();
         if (pauseSchedule != null) {
-            pauseSchedule.resetIntervalIfPausing();
+            pauseSchedule.shortenIntervalIfPausing();
         }
     }
 
@@ -149,7 +149,7 @@ public final class CrossProcessContentionState {
      *
      * @param queued whether this process had joined the queue of processes that wait for the lock
      */
-    public void updateTimeSliceAfterAcquisition(boolean queued, long attemptNanos, boolean withRoomLeft, long now) {
+    public void recordAcquisitionAndStartTimeSlice(boolean queued, long attemptNanos, boolean withRoomLeft, long now) {
         if (rivalSeenSinceGrant) {
             lastContendedGrantNanos = now;
         } else if (queued && now - lastContendedGrantNanos > RETENTION_NANOS) {
@@ -237,7 +237,7 @@ public final class CrossProcessContentionState {
             }
         }
 
-        void resetIntervalIfPausing() {
+        void shortenIntervalIfPausing() {
             if (pausing) {
                 intervalNanos = TIME_SLICE_NANOS;
             }

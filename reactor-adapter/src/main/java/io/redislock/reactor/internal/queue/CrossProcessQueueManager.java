@@ -165,7 +165,7 @@ public final class CrossProcessQueueManager {
         }
     }
 
-    boolean isFromOtherProcess(String id) {
+    boolean isNodeOfOtherProcess(String id) {
         return !id.startsWith(processIdPrefix);
     }
 

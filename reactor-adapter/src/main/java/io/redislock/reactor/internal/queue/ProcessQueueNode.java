@@ -118,7 +118,7 @@ public final class ProcessQueueNode {
     }
 
     private void startRenewingAndWatchPredecessor(@Nullable String previousTail) {
-        lastJoinerWasLocal = previousTail != null && !queues.isFromOtherProcess(previousTail);
+        lastJoinerWasLocal = previousTail != null && !queues.isNodeOfOtherProcess(previousTail);
         if (previousTail != null && !lastJoinerWasLocal) {
             onRivalSeen.run();
         }
@@ -181,7 +181,7 @@ public final class ProcessQueueNode {
             return;
         }
         String predecessorKey = CrossProcessQueueManager.nodeKey(key, predecessorId);
-        store.readNode(predecessorKey).flatMap(result -> {
+        store.readAndWatchNode(predecessorKey).flatMap(result -> {
             updatePositionFromPredecessorValue(result.reply().orElse(PASSED));
             // If the key is absent, write it once with a short expiry, to avoid a memory leak in Redis. Client tracking
             // remembers each key that was read until the key changes, and this key would never change again.

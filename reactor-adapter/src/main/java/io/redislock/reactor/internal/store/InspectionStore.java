@@ -20,12 +20,12 @@ public interface InspectionStore {
      *
      * @param owner the value that identifies the lease's holder in the lock's key
      */
-    Mono<String> readNote(LockKey key, String owner, Duration timeout);
+    Mono<String> readHolderNote(LockKey key, String owner, Duration timeout);
 
     /**
      * Stores {@code text} in Redis as a note: a description of who holds the lock, kept under a separate key. The
      * parameter {@code owner} is the owner value of that holder. The note expires after {@code lifeMillis}. If
      * {@code lifeMillis} is zero, the note is deleted instead.
      */
-    Mono<Void> setNote(LockKey key, String owner, String text, long lifeMillis, Duration timeout);
+    Mono<Void> setHolderNote(LockKey key, String owner, String text, long lifeMillis, Duration timeout);
 }

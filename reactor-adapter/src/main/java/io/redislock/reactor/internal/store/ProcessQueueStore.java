@@ -50,7 +50,7 @@ public interface ProcessQueueStore {
      * value is {@link #WAITING}, the {@link KeyWatcher} will be notified when {@link #setAndNotify} later changes that
      * key.
      */
-    Mono<Answer<Optional<String>>> readNode(String key);
+    Mono<Answer<Optional<String>>> readAndWatchNode(String key);
 
     /** Resets the key's expiry to {@link #KEY_LIFETIME}, and emits whether the key exists. */
     Mono<Boolean> renewIfExists(String key);

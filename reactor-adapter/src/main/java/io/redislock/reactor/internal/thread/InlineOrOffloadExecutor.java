@@ -43,7 +43,7 @@ public interface InlineOrOffloadExecutor extends Executor {
      * Runs one of the application's handlers for a lost lock. The handler is not queued behind other application code,
      * not even behind another slow handler.
      */
-    default void runLossHandler(Runnable handler) {
+    default void offloadLossHandler(Runnable handler) {
         handler.run();
     }
 

@@ -97,7 +97,7 @@ public final class LibraryThreads implements InlineOrOffloadExecutor {
     }
 
     @Override
-    public void runLossHandler(Runnable handler) {
+    public void offloadLossHandler(Runnable handler) {
         lossPool.execute(handler);
     }
 

@@ -86,7 +86,7 @@ abstract class AcquireCall {
      */
     boolean tryAdmit(CoreSubscriber<? super HeldLease> actual, int waitersAhead) {
         subscriber = actual;
-        CallContext call = CallContext.of(context());
+        CallContext call = CallContext.of(subscriberContext());
         nested = call.isInsideRunningWork();
         leaderCandidate = call.isForLeaderTerm();
         try {
@@ -116,12 +116,13 @@ abstract class AcquireCall {
         return key.sharing();
     }
 
-    Context context() {
+    Context subscriberContext() {
         return subscriber().currentContext();
     }
 
     AdmissionControl.CallOrigin admissionOrigin() {
-        return AdmissionControl.CallOrigin.ofAcquisition(nested || CallContext.of(context()).hasAdmissionPriority());
+        return AdmissionControl.CallOrigin.ofAcquisition(nested
+                || CallContext.of(subscriberContext()).hasAdmissionPriority());
     }
 
     /** Returns whether this call acquires the lock for a candidate in a leader election. */
@@ -170,7 +171,7 @@ abstract class AcquireCall {
      * delivers this call's result runs the queued notifications first, so that listeners hear of the attempts before
      * the result.
      */
-    synchronized void onBusyAttempt(boolean mayWait) {
+    synchronized void recordBusyAttemptForListeners(boolean mayWait) {
         long attempt = attempts;
         boolean beginsToWait = mayWait && !hasWaited;
         hasWaited |= beginsToWait;
@@ -203,7 +204,7 @@ abstract class AcquireCall {
             listener().acquired(options.name(), key.name(), timeWaited(), attempts);
             // Once begin() has run, the listeners may be told that the lease is lost. So it must come after the call
             // above, which tells them that the lease was acquired.
-            lease.begin(context());
+            lease.begin(subscriberContext());
             releaseSlotAndReportWaitEnded();
             subscriber().onNext(lease);
             subscriber().onComplete();
@@ -275,7 +276,7 @@ abstract class AcquireCall {
      * would then run in that other call's trace.
      */
     private Runnable bindToCallerTrace(Runnable signal) {
-        return subscriber == null ? signal : CallerTracingContext.bindToCallerTrace(context(), signal);
+        return subscriber == null ? signal : CallerTracingContext.bindToCallerTrace(subscriberContext(), signal);
     }
 
     private void flushBusyReports() {

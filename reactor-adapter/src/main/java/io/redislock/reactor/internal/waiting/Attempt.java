@@ -168,6 +168,6 @@ final class Attempt extends QueuedCommand implements CoreSubscriber<Answer<Acqui
 
     @Override
     public Context currentContext() {
-        return waiter.context();
+        return waiter.subscriberContext();
     }
 }

@@ -105,7 +105,7 @@ final class AttemptPacer {
      * Called when a waiter that is not first in line wants to retry, and only if Redis does not report changes of the
      * key.
      */
-    void onLaterWaiterRetryDue(Duration retryDelay, long now) {
+    void requestPollUnlessRecentlyAttempted(Duration retryDelay, long now) {
         pollDue |= now - lastAttemptNanos >= retryDelay.toNanos();
     }
 

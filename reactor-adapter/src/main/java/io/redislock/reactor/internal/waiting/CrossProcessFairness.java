@@ -107,7 +107,8 @@ final class CrossProcessFairness {
 
     private @Nullable ProcessQueueNode joinQueue(Waiter first) {
         ProcessQueueNode newNode = entry.environment.queues()
-                .newNode(first.key().onTheWire(), first.rank(), first.context(), entry.turn, entry::decideAgain);
+                .newNode(first.key().onTheWire(), first.rank(), first.subscriberContext(), entry.turn,
+                        entry::decideAgain);
         if (newNode != null) {
             entry.steps.send(newNode::joinQueue);
         }
@@ -130,7 +131,8 @@ final class CrossProcessFairness {
         } else if (node == null && first.mayWait(now) && contention.isQueueProbeDue(first.sharing(), now)) {
             contention.onQueueProbeSent(now);
             CrossProcessQueueManager queues = entry.environment.queues();
-            entry.steps.send(() -> queues.probeForQueue(first.key().onTheWire(), first.context(), contention));
+            entry.steps.send(() -> queues.probeForQueue(first.key().onTheWire(), first.subscriberContext(),
+                    contention));
         }
         return writerMark == null ? Nanos.NEVER : writerMark.nextRenewalNanos;
     }
@@ -168,7 +170,7 @@ final class CrossProcessFairness {
             // has overwritten the key, including that placeholder, so no command is needed to remove it.
             writerMark = null;
         }
-        entry.turn.updateTimeSliceAfterAcquisition(isQueued(), attemptNanos, roomLeft, now);
+        entry.turn.recordAcquisitionAndStartTimeSlice(isQueued(), attemptNanos, roomLeft, now);
         leaveQueue();
     }
 
@@ -275,7 +277,7 @@ final class CrossProcessFairness {
 
         WaitingWriterMark(Waiter writer) {
             this.key = writer.key().with(SharingMode.READERS);
-            this.context = writer.context();
+            this.context = writer.subscriberContext();
         }
 
         boolean isSet() {
@@ -293,7 +295,7 @@ final class CrossProcessFairness {
         void setOrRenewIfDue(long now) {
             if (!isSet() || now >= nextRenewalNanos) {
                 nextRenewalNanos = Nanos.addCapped(now, RENEWAL_INTERVAL);
-                entry.steps.send(() -> sendAndReportChange(entry.environment.store()
+                entry.steps.send(() -> sendAndNotifyLocalWaiters(entry.environment.store()
                         .take(key, SharingMode.WAITING_WRITER_OWNER, TTL, TTL)));
             }
         }
@@ -301,7 +303,7 @@ final class CrossProcessFairness {
         void remove() {
             if (isSet()) {
                 nextRenewalNanos = Nanos.NEVER;
-                entry.steps.send(() -> sendAndReportChange(entry.environment.store()
+                entry.steps.send(() -> sendAndNotifyLocalWaiters(entry.environment.store()
                         .release(key, SharingMode.WAITING_WRITER_OWNER, TTL)));
             }
         }
@@ -312,7 +314,7 @@ final class CrossProcessFairness {
          * this process can react. Redis would not tell them: its client tracking does not report a change to the
          * connection that made it.
          */
-        private void sendAndReportChange(Mono<?> command) {
+        private void sendAndNotifyLocalWaiters(Mono<?> command) {
             if (entry.environment.store().unreachable(key, TTL) == null) {
                 ShutdownPhaseTracker.PendingOperation pending = entry.environment.shutdown().delayClose();
                 command.contextWrite(context).onErrorComplete()

@@ -50,7 +50,7 @@ final class GrantAwaitingReplicas {
         // the expiry and the fencing token.
         acknowledgementSubscription.update(lease.leases().newReplicaWait(lease.ownedKey(), waitLimit)
                 .awaitAcrossReconnects(answer, Duration.ZERO, null)
-                .subscribe(this::deliverOrFailGrant, this::failIfUndecided, null, caller.context()));
+                .subscribe(this::deliverOrFailGrant, this::failIfUndecided, null, caller.subscriberContext()));
     }
 
     private void deliverOrFailGrant(OwnedReply reply) {
@@ -78,13 +78,13 @@ final class GrantAwaitingReplicas {
     }
 
     private void releaseAndFail(Throwable failure) {
-        lease.releaseNow(caller.context());
+        lease.releaseNow(caller.subscriberContext());
         caller.signalUnavailable(failure);
     }
 
     void cancelAndRelease() {
         if (tryClaimOutcome()) {
-            lease.releaseNow(caller.context());
+            lease.releaseNow(caller.subscriberContext());
             caller.reportAbandoned();
         }
     }

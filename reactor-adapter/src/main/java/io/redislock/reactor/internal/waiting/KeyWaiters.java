@@ -81,7 +81,7 @@ final class KeyWaiters {
         waiters.await(waiter);
         attemptTracker.includeInNextTimeoutCheck(waiter, now);
         if (waiter != waiters.first() && !entry.isWatched()) {
-            pacer.onLaterWaiterRetryDue(waiter.options.retryDelay(), now);
+            pacer.requestPollUnlessRecentlyAttempted(waiter.options.retryDelay(), now);
         }
     }
 
@@ -302,7 +302,7 @@ final class KeyWaiters {
                 // Redis has replied "busy" while the waiting call was sleeping between two retries. An event, such as a
                 // change of the key, had triggered an extra attempt for that call. Tell the lock listeners about this
                 // attempt here, because the code below skips sleeping calls.
-                requester.onBusyAttempt(true);
+                requester.recordBusyAttemptForListeners(true);
                 steps.then(requester::reportBusyAttempts);
             }
             // A "busy" reply with a remaining time of zero means that the key is free by now. So repeat even a call's
@@ -379,7 +379,7 @@ final class KeyWaiters {
             failWaiter(waiter, waiter.incompatibleKindError());
             return;
         }
-        waiter.onBusyAttempt(waiter.mayWait(now));
+        waiter.recordBusyAttemptForListeners(waiter.mayWait(now));
         if (!waiter.mayWait(now)) {
             waiters.remove(waiter);
             HeldLease localHolder = holders.isBusyFor(waiter) ? holders.oldest() : null;

@@ -22,7 +22,7 @@ public interface ActivityAwaitedAfterCancel {
      * shown in the list of locks that this process holds.
      */
     default LocalHold.Stage stage() {
-        return wasToldToStop() ? stageAfterStop() : LocalHold.Stage.WORK;
+        return wasToldToStop() ? stageWhileStopping() : LocalHold.Stage.WORK;
     }
 
     /**
@@ -30,7 +30,7 @@ public interface ActivityAwaitedAfterCancel {
      * running. For example, a transaction returns {@code ROLLBACK}. The status appears in the list of locks that this
      * process holds.
      */
-    default LocalHold.Stage stageAfterStop() {
+    default LocalHold.Stage stageWhileStopping() {
         return LocalHold.Stage.CANCELLED_FUNCTION;
     }
 }

@@ -22,7 +22,7 @@ import reactor.util.context.ContextView;
  *     transactions find the enclosing work there.
  * <li>{@code CallContext} is set by {@code withLock}, {@code withLocks} and {@code singleFlight} for their
  *     acquisitions. It names the work that the lock is for.
- * <li>{@code UsingWhenLockTracker} is set by {@code RedisLock.usingWhen} for its acquisition. It is told of each
+ * <li>{@code UsingWhenLocksToRelease} is set by {@code RedisLock.usingWhen} for its acquisition. It is told of each
  *     acquired lock, and releases that lock even if a Reactor operator drops it.
  * <li>{@link WorkEnd} is set by {@code withLock} for its release. It says that the work has succeeded, so the lease may
  *     pass directly to the next waiting call in this process.
@@ -80,7 +80,7 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
          * Called when the request for one of the keys has passed any decorators and reached the library's lock
          * implementation. The implementation will call {@link #onWaitStarted} if that key is busy.
          */
-        void attachEngine(EngineHooks engine);
+        void attachEngine(EngineClockAndStatus engine);
 
         /**
          * Called when the key that these callbacks belong to is busy, and its acquisition starts to wait or gives up.

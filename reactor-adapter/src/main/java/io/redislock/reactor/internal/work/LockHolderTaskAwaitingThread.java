@@ -69,7 +69,7 @@ final class LockHolderTaskAwaitingThread implements Disposable {
      */
     LockHolderTaskAwaitingThread scheduleOn(Scheduler scheduler) {
         schedulerSubmission.replace(scheduler.schedule(() -> runIfUnclaimed(spareSubmission)));
-        monitorQueueDelay(scheduler);
+        warnIfTaskWaitsTooLong(scheduler);
         return this;
     }
 
@@ -83,7 +83,7 @@ final class LockHolderTaskAwaitingThread implements Disposable {
         Runnable inContext = SpareThreadPool.captureThreadContext(() -> runIfUnclaimed(schedulerSubmission));
         Runnable fallBack = () -> {
             spareSubmission.replace(spare.submitWithoutHooks(inContext));
-            monitorQueueDelay(spare);
+            warnIfTaskWaitsTooLong(spare);
         };
         try {
             schedulerSubmission.replace(Schedulers.boundedElastic().schedule(() -> runIfUnclaimed(spareSubmission)));
@@ -129,7 +129,7 @@ final class LockHolderTaskAwaitingThread implements Disposable {
         return true;
     }
 
-    private void monitorQueueDelay(Scheduler scheduler) {
+    private void warnIfTaskWaitsTooLong(Scheduler scheduler) {
         if (!claimed.get()) {
             SchedulerBacklog waitingIn = SchedulerBacklog.of(scheduler);
             backlog = waitingIn;

@@ -87,14 +87,14 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
                 ThreadLocalRestoringSubscriber<T> signals = new ThreadLocalRestoringSubscriber<>(actual, trace,
                         configured != null);
                 signals.subscribingThread = Thread.currentThread();
-                call.apply(configured == null ? null : signals.chooseDeliveryScheduler(configured, key))
+                call.apply(configured == null ? null : signals.chooseDeadlockFreeDeliveryScheduler(configured, key))
                         .subscribe(signals);
                 signals.subscribingThread = null;
             }
         }.applyAssemblyHooks();
     }
 
-    private Scheduler chooseDeliveryScheduler(Scheduler configured, @Nullable String key) {
+    private Scheduler chooseDeadlockFreeDeliveryScheduler(Scheduler configured, @Nullable String key) {
         Scheduler unblocked = BlockingWorkThreadMarker.chooseDeadlockFreeScheduler(configured,
                 BlockingWorkThreadMarker.chooseNestingLevel(context), context);
         WorkScope work = CallContext.of(context).acquiringScope();

@@ -69,7 +69,8 @@ public final class WorkScope extends RevokedWorkStopTracker {
      * never reports a shutdown. It uses Reactor's timers, so that a test with mocked locks, which keeps this default,
      * can use virtual time.
      */
-    private static final EngineHooks NO_ENGINE = EngineHooks.withoutEngine(TimeSource.of(LeaseClock.system()),
+    private static final EngineClockAndStatus NO_ENGINE =
+            EngineClockAndStatus.withoutEngine(TimeSource.of(LeaseClock.system()),
             () -> false);
 
     private volatile @Nullable WorkScope outer;
@@ -80,7 +81,7 @@ public final class WorkScope extends RevokedWorkStopTracker {
      * field is not volatile, but it is set before the attempt to acquire the lock, so it is visible to any thread that
      * receives the result of that attempt.
      */
-    private EngineHooks engine = NO_ENGINE;
+    private EngineClockAndStatus engine = NO_ENGINE;
     /**
      * Whether the call was made by work that was already running under a lock. The field is not volatile, but it is set
      * before the attempt to acquire the lock, so it is visible to any thread that receives the result of that attempt.
@@ -164,7 +165,7 @@ public final class WorkScope extends RevokedWorkStopTracker {
      *
      * @param nestedCall whether the tracked call comes from code that is already running under a lock
      */
-    public void setClockAndShutdownCheck(EngineHooks services, boolean nestedCall) {
+    public void setClockAndShutdownCheck(EngineClockAndStatus services, boolean nestedCall) {
         engine = services;
         nested = nestedCall;
         requestedWhileClosing = leaderTerm && isShutdownRejectingAcquisitions();

@@ -102,20 +102,20 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
             scope.markLocksInUse();
             // Subscribe to the loss of the lock before the work is called. Otherwise a subscriber to lost() inside the
             // work would be notified first, and could delay the cancellation of the work.
-            guard.lost().subscribe(loss -> abortWorkAndSignalLoss(requireGuard().createLossError(loss)),
+            guard.lost().subscribe(loss -> abortWorkAndSignalLoss(requireProtectingLock().createLossError(loss)),
                     this::abortWorkAndSignalLoss);
             Flux.<T>defer(() -> createWorkPublisher(acquired)).contextWrite(scope::contextForWork).subscribe(this);
         });
     }
 
-    private LockProtectingWork requireGuard() {
+    private LockProtectingWork requireProtectingLock() {
         return Objects.requireNonNull(lock, "acquired");
     }
 
     private Flux<T> createWorkPublisher(L acquired) {
-        return !requireGuard().isAcquired() ? Flux.empty()
+        return !requireProtectingLock().isAcquired() ? Flux.empty()
                 : Flux.from(Objects.requireNonNull(work.apply(acquired),
-                        () -> "the work under the lock " + WireText.shown(requireGuard().key())
+                        () -> "the work under the lock " + WireText.shown(requireProtectingLock().key())
                                 + " returned null instead of a publisher"));
     }
 
@@ -259,7 +259,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
     }
 
     private void releaseAndSignalOutcome() {
-        LockProtectingWork held = requireGuard();
+        LockProtectingWork held = requireProtectingLock();
         Mono<Boolean> release = held.release();
         (completedOn == Thread.currentThread() ? WorkEnd.ON_THIS_THREAD.followedBy(release) : release)
                 .subscribe(null, this::signalOutcomeOnce, () -> signalOutcomeOnce(held.errorIfLost()),

@@ -159,7 +159,8 @@ class SharedKeyCommandBatcherTest {
 
     private LockStore store() {
         SharedKeyBatchStore together = (key, batch, timeout) -> answer.asMono()
-                .doOnSubscribe(call -> sent.add(batch.encodeChanges() + "acquire " + batch.tokens().size()));
+                .doOnSubscribe(call ->
+                        sent.add(batch.encodeReleasesAndExtensions() + "acquire " + batch.tokens().size()));
         return (LockStore) Proxy.newProxyInstance(getClass().getClassLoader(), new Class<?>[] {LockStore.class},
                 (store, method, arguments) -> switch (method.getName()) {
                     case "batches" -> together;

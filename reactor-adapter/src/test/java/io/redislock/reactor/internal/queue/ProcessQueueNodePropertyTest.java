@@ -81,7 +81,7 @@ class ProcessQueueNodePropertyTest implements ProcessQueueStore {
     }
 
     @Override
-    public Mono<Answer<Optional<String>>> readNode(String key) {
+    public Mono<Answer<Optional<String>>> readAndWatchNode(String key) {
         return late(keys.get(key));
     }
 

@@ -59,7 +59,7 @@ final class SlotMap {
      */
     synchronized void applyMovedRedirect(int slot, String from, String to) {
         if (masterOf(slot).equals(from) && !to.equals(from)) {
-            assignSlot(slot, to, ++logicalTime);
+            setMasterAndRecordMove(slot, to, ++logicalTime);
         }
     }
 
@@ -74,7 +74,7 @@ final class SlotMap {
         return new ViewMerger(++logicalTime);
     }
 
-    private void assignSlot(int slot, String master, long at) {
+    private void setMasterAndRecordMove(int slot, String master, long at) {
         masters.set(slot, master);
         changedAt[slot] = at;
         movedSlots.set(slot);
@@ -132,7 +132,7 @@ final class SlotMap {
                     if (claim != null && !claim.master().equals(current) && changedAt[slot] <= startTime
                             && (changedAt[slot] == startTime || !serving.contains(current)
                                     || hasGivenUpSlot(current, slot))) {
-                        assignSlot(slot, claim.master(), startTime);
+                        setMasterAndRecordMove(slot, claim.master(), startTime);
                         losers.add(current);
                     }
                 }

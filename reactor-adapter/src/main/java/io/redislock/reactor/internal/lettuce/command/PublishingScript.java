@@ -37,18 +37,18 @@ public final class PublishingScript {
         String[] all = Arrays.copyOf(values, values.length + 2);
         all[values.length] = channel;
         all[values.length + 1] = message;
-        return new ScriptCallRetriedAfterUnknownError<>(key, all, output);
+        return new ScriptRequestWithOneRetry<>(key, all, output);
     }
 
     /**
      * A request to run the script that changes a lock and notifies its waiters. After an error reply of an unknown
      * kind, the request is sent once more, so that a transient fault does not leave the waiters unnotified.
      */
-    private final class ScriptCallRetriedAfterUnknownError<R> extends StoreRequest.Script<R> {
+    private final class ScriptRequestWithOneRetry<R> extends StoreRequest.Script<R> {
 
         private volatile boolean retried;
 
-        ScriptCallRetriedAfterUnknownError(String key, String[] values, ReplyType<R> output) {
+        ScriptRequestWithOneRetry(String key, String[] values, ReplyType<R> output) {
             super(source, sha1, key, List.of(), values, output);
         }
 

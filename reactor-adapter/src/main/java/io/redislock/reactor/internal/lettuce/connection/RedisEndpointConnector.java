@@ -33,16 +33,16 @@ public final class RedisEndpointConnector {
 
     final RedisClient client;
     final RedisURI uri;
-    final SentinelRanking sentinelRanking;
+    final SentinelEpochRanking sentinelRanking;
     private final AdaptiveConnectTimeout connectTimeout;
     private final boolean pubSub;
 
     public RedisEndpointConnector(RedisClient client, RedisURI uri) {
-        this(client, uri, new AdaptiveConnectTimeout(uri.getTimeout()), new SentinelRanking(client, uri), false);
+        this(client, uri, new AdaptiveConnectTimeout(uri.getTimeout()), new SentinelEpochRanking(client, uri), false);
     }
 
     private RedisEndpointConnector(RedisClient client, RedisURI uri, AdaptiveConnectTimeout connectTimeout,
-            SentinelRanking sentinelRanking, boolean pubSub) {
+            SentinelEpochRanking sentinelRanking, boolean pubSub) {
         this.client = client;
         this.uri = uri;
         this.connectTimeout = connectTimeout;

@@ -121,7 +121,7 @@ final class SentinelReplacedPrimaryDisconnector {
     }
 
     private Mono<?> pollSentinel(int index, SentinelConnection sentinel) {
-        return sentinel.queryPrimaryState().map(SentinelRanking::epochOf).flatMap(epoch -> {
+        return sentinel.queryPrimaryState().map(SentinelEpochRanking::epochOf).flatMap(epoch -> {
             Decision decision = detector.evaluateSentinelEpoch(index, epoch, connectedPrimaryAddress(),
                     endpoint.sentinelRanking.highestEpoch());
             return decision == Decision.QUERY_ADDRESS

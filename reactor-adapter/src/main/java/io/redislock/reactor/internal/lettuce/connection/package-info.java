@@ -11,12 +11,12 @@
  * <li>Connecting: {@link RedisEndpointConnector} opens connections to one URI, with a {@link ConnectAttempt} for each
  *     and within an {@link AdaptiveConnectTimeout}. {@link MaintenanceRedirectAddressRecorder} follows the maintenance
  *     notices of managed services.
- * <li>Sentinel: {@link SentinelRanking} chooses the Sentinel to believe when connecting.
+ * <li>Sentinel: {@link SentinelEpochRanking} chooses the Sentinel to believe when connecting.
  *     {@link SentinelReplacedPrimaryDisconnector} then polls each Sentinel over a {@link SentinelConnection}, and
  *     {@link SentinelFailoverDisconnectPolicy} decides when to leave the primary, whose address
  *     {@link RemoteAddressTracker} records.
  * <li>A restarted Spring connection factory: {@link OptionsMirroringClient} is the base of the library's own clients.
- *     The rest is in the parent package: {@code RedisClientSource}, {@code ClientSourceConnector},
+ *     The rest is in the parent package: {@code ApplicationRedisClientSource}, {@code ClientSourceConnector},
  *     {@code DedicatedEventLoopClient} and {@code ClientSwitchingConnections}.
  * </ul>
  */

@@ -122,7 +122,7 @@ public final class PubSubFallbackWaiterNotifier {
         subscriptions = working;
         whyUnavailable = "not connected";
         working.startAcceptingSubscriptions();
-        logModeIfChanged("Pub/Sub");
+        logSwitchToPubSubOrPolling("Pub/Sub");
     }
 
     /**
@@ -140,7 +140,7 @@ public final class PubSubFallbackWaiterNotifier {
             publishing = false;
         }
         if (!hadWorked || !publishing) {
-            logModeIfChanged("polling");
+            logSwitchToPubSubOrPolling("polling");
         }
     }
 
@@ -230,7 +230,7 @@ public final class PubSubFallbackWaiterNotifier {
                 : "polling (no client tracking: " + whyUntracked + "; no Pub/Sub: " + whyUnavailable + ")";
     }
 
-    private void logModeIfChanged(String mode) {
+    private void logSwitchToPubSubOrPolling(String mode) {
         if (!lastLoggedMode.getAndSet(mode).equals(mode)) {
             LOG.info("Callers that wait for a lock rely on {}", describePubSubOrPolling());
         }

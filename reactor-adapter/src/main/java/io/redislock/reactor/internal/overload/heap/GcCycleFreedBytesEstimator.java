@@ -14,12 +14,12 @@ package io.redislock.reactor.internal.overload.heap;
  */
 final class GcCycleFreedBytesEstimator {
 
-    private record HeapReading(long used, long backlog) {
+    private record HeapAndBacklogReading(long used, long backlog) {
     }
 
-    private final HeapReading first;
-    private HeapReading peak;
-    private HeapReading last;
+    private final HeapAndBacklogReading first;
+    private HeapAndBacklogReading peak;
+    private HeapAndBacklogReading last;
     private long totalDecrease;
 
     /**
@@ -30,14 +30,14 @@ final class GcCycleFreedBytesEstimator {
      * @param backlog the bytes occupied by the lock calls that are still waiting for their result
      */
     GcCycleFreedBytesEstimator(long used, long backlog) {
-        first = new HeapReading(used, backlog);
+        first = new HeapAndBacklogReading(used, backlog);
         peak = first;
         last = first;
     }
 
     void onHeapReading(long used, long backlog) {
         totalDecrease += Math.max(0, last.used() - used);
-        last = new HeapReading(used, backlog);
+        last = new HeapAndBacklogReading(used, backlog);
         if (used > peak.used()) {
             peak = last;
         }

@@ -37,16 +37,17 @@ record QuorumInspectionStore(List<QuorumMember> members, Quorum quorum, TimeSour
     }
 
     @Override
-    public Mono<String> readNote(LockKey key, String owner, Duration timeout) {
-        return sendToAllServers(key, timeout, store -> store.readNote(key, owner, timeout).singleOptional(),
+    public Mono<String> readHolderNote(LockKey key, String owner, Duration timeout) {
+        return sendToAllServers(key, timeout, store -> store.readHolderNote(key, owner, timeout).singleOptional(),
                 Optional::isPresent)
                 .flatMap(replies -> Mono.justOrEmpty(replies.stream().flatMap(Optional::stream).findFirst()));
     }
 
     @Override
-    public Mono<Void> setNote(LockKey key, String owner, String text, long lifeMillis, Duration timeout) {
+    public Mono<Void> setHolderNote(LockKey key, String owner, String text, long lifeMillis, Duration timeout) {
         return sendToAllServers(key, timeout,
-                store -> store.setNote(key, owner, text, lifeMillis, timeout).thenReturn(true), any -> true).then();
+                store -> store.setHolderNote(key, owner, text, lifeMillis, timeout).thenReturn(true), any -> true)
+                        .then();
     }
 
     /**

@@ -43,7 +43,8 @@ public final class ProxyIntrospection {
      */
     public static List<Object> unwrapLayers(Object bean) {
         List<Object> layers = new ArrayList<>();
-        for (Object layer = bean; layer != null && !containsSameInstance(layers, layer); layer = findTarget(layer)) {
+        for (Object layer = bean; layer != null
+                && !containsSameInstance(layers, layer); layer = findDirectTarget(layer)) {
             layers.add(layer);
         }
         return layers;
@@ -77,7 +78,7 @@ public final class ProxyIntrospection {
         }
     }
 
-    private static @Nullable Object findTarget(Object layer) {
+    private static @Nullable Object findDirectTarget(Object layer) {
         AdvisedSupport configuration = findProxyConfiguration(layer);
         if (configuration != null) {
             return configuration.getTargetSource() instanceof SingletonTargetSource fixed ? fixed.getTarget() : null;

@@ -258,7 +258,8 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
         // A method may inherit conflicting @Locked annotations from two interfaces. Look for that conflict only in the
         // bean's real class, and not in its proxies. The real class may resolve the conflict by putting its own @Locked
         // on the method. A JDK proxy knows only the interfaces, so it would still show the conflict.
-        Optional<AuditViolation> violation = types.stream().flatMap(type -> findViolation(exposed, type).stream())
+        Optional<AuditViolation> violation = types.stream()
+                .flatMap(type -> findReasonLockedCannotWork(exposed, type).stream())
                 .findFirst()
                 .or(() -> exposed.delegatesToAnotherBean() ? Optional.empty()
                         : annotationScanner.findConflictingAnnotations(types.get(types.size() - 1)));
@@ -275,7 +276,7 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
         }
     }
 
-    private Optional<AuditViolation> findViolation(BeanProxyLayers bean, Class<?> type) {
+    private Optional<AuditViolation> findReasonLockedCannotWork(BeanProxyLayers bean, Class<?> type) {
         LockedAnnotationScanner.ScanResult found = annotationScanner.scan(type);
         if (!found.violations().isEmpty()) {
             return found.violations().stream().findFirst();

@@ -83,10 +83,10 @@ final class PerCallerCacheEntryLoad<T> {
 
     private CompletableFuture<T> retrieveThroughCache() {
         begun = true;
-        return runMarkedAsLoading(() -> entry.cache().retrieve(entry.key(), this::callLoader));
+        return runMarkedAsLoading(() -> entry.cache().retrieve(entry.key(), this::callLoaderAndRejectStaleValue));
     }
 
-    private CompletableFuture<T> callLoader() {
+    private CompletableFuture<T> callLoaderAndRejectStaleValue() {
         if (uncachedValue != null) {
             return CompletableFuture.failedFuture(uncachedValue);
         }

@@ -5,7 +5,7 @@ import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.reactor.internal.lettuce.RedisClientSource;
+import io.redislock.reactor.internal.lettuce.ApplicationRedisClientSource;
 import java.lang.reflect.Method;
 import java.util.Collection;
 import java.util.List;
@@ -29,7 +29,7 @@ import org.springframework.util.ReflectionUtils;
  * The Redis of the locks: the client of one of Spring's connection factories. The locks derive theirs from it, with its
  * addresses, credentials, database and TLS, so nothing is configured twice.
  */
-public final class LettuceSource implements RedisClientSource {
+public final class LettuceSource implements ApplicationRedisClientSource {
 
     /** A field of the connection factory. */
     private static final String CONFIGURATION = "configuration";

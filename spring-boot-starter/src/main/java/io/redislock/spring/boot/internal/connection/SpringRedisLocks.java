@@ -16,7 +16,7 @@ import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
-import io.redislock.reactor.internal.work.EngineHooks;
+import io.redislock.reactor.internal.work.EngineClockAndStatus;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.transaction.LockInsideTransactionWarnings;
 import java.time.Duration;
@@ -213,7 +213,7 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
         return Mono.deferContextual(context -> {
             WorkScope work = CallContext.of(context).acquiringScope();
             if (work != null) {
-                work.setClockAndShutdownCheck(EngineHooks.withoutEngine(TimeSource.SYSTEM,
+                work.setClockAndShutdownCheck(EngineClockAndStatus.withoutEngine(TimeSource.SYSTEM,
                         () -> !connection.isRunning()), false);
             }
             String closed = connection.isRunning() ? "" : ", and " + Unavailable.CLOSED;

@@ -164,8 +164,8 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
 
     /**
      * Finds the Kotlin value classes that appear in a key as {@code AccountId(v=7)} instead of as their underlying
-     * value, {@code 7}. For each one, returns the field that holds the underlying value. {@link KotlinValueClassBox}
-     * explains why such a key is a mistake.
+     * value, {@code 7}. For each one, returns the field that holds the underlying value.
+     * {@link KotlinValueClassKeyInspector} explains why such a key is a mistake.
      */
     List<Field> findBoxedValueClassFields(List<String> keys) {
         // The code below searches the locked method's arguments for Kotlin value classes that appear in a lock key.
@@ -173,14 +173,14 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
         // - SpEL has converted a value class to text while it built a key.
         // - A key contains a parenthesis, as in "AccountId(v=7)". This catches a key expression that calls toString()
         //   itself, so that SpEL has nothing to convert.
-        if (!KotlinValueClassBox.anyKeyContainsParenthesis(keys)
-                && !anyConvertedTypeMatches(KotlinValueClassBox::isValueClass)) {
+        if (!KotlinValueClassKeyInspector.anyKeyResemblesValueClass(keys)
+                && !anyConvertedTypeMatches(KotlinValueClassKeyInspector::isValueClass)) {
             return List.of();
         }
-        return reachableObjects().filter(value -> KotlinValueClassBox.isValueClass(value.getClass()))
-                .map(KotlinValueClassBox::new)
+        return reachableObjects().filter(value -> KotlinValueClassKeyInspector.isValueClass(value.getClass()))
+                .map(KotlinValueClassKeyInspector::new)
                 .filter(box -> box.isToStringInAnyKey(keys))
-                .flatMap(KotlinValueClassBox::fieldsWithDifferentToString)
+                .flatMap(KotlinValueClassKeyInspector::fieldsWithDifferentToString)
                 .toList();
     }
 

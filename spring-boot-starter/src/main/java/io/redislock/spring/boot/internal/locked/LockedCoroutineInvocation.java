@@ -40,7 +40,7 @@ record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutin
      * Returns a publisher that runs the suspending function under the lock and emits its result. Spring's proxy awaits
      * that publisher for the calling coroutine.
      */
-    Publisher<Object> invokeSuspendingFunction(boolean multiValue) {
+    Publisher<Object> invokeSuspendingFunctionUnderLock(boolean multiValue) {
         Flux<Object> result = Flux.defer(() -> {
             LockedCoroutineRun call = createRunForSuspendingCaller();
             return runAdviceUnderLock(multiValue ? call : call.keepCallerJobActiveUntilEnded(), innermostInvocation -> {

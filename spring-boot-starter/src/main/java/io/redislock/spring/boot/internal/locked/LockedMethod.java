@@ -232,7 +232,7 @@ final class LockedMethod implements MethodInterceptor {
         if (type != null && type.isFlow()) {
             return suspending ? coroutine.invokeSuspendingFlowFunction() : coroutine.createFlowThatAcquiresLock();
         }
-        return coroutine.invokeSuspendingFunction(adapter != null && adapter.isMultiValue());
+        return coroutine.invokeSuspendingFunctionUnderLock(adapter != null && adapter.isMultiValue());
     }
 
     private Mono<Object> one(MethodInvocation call, Function<RedisLock, Mono<?>> work) {

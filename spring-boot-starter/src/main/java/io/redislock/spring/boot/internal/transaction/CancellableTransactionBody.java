@@ -29,7 +29,7 @@ final class CancellableTransactionBody {
      * Relays the signals of the method's publisher until {@link #cancel} is called, and then completes. If the cancel
      * has already happened, the method is not called at all.
      */
-    Flux<Object> runUntilCancelled(Publisher<Object> method) {
+    Flux<Object> runAndCompleteOnCancel(Publisher<Object> method) {
         if (cancelled) {
             subscribeReturned.tryEmitEmpty();
             return Flux.empty();

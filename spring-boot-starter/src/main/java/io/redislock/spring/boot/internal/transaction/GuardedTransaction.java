@@ -200,7 +200,7 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     @Override
-    public LocalHold.Stage stageAfterStop() {
+    public LocalHold.Stage stageWhileStopping() {
         return LocalHold.Stage.ROLLBACK;
     }
 
@@ -260,7 +260,7 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
                 .then(awaitCancelledNestedCalls())
                 .then(Mono.defer(() -> joined ? finishJoinedCallFailingIfCancelled(actual)
                         : watchCompletionOrFailIfCancelled(context, actual)));
-        return body.runUntilCancelled(method)
+        return body.runAndCompleteOnCancel(method)
                 .onErrorResume(failure -> {
                     bodyFailure = failure;
                     // hide() turns off a Reactor shortcut in which then() would throw a fatal error, such as a

@@ -47,7 +47,7 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
             return delegate.invoke(invocation);
         }
         InvocationState state = new InvocationState();
-        Object result = delegate.invoke(new TransactionBodyInvocation((ProxyMethodInvocation) invocation, state));
+        Object result = delegate.invoke(new RollbackOnCancelInvocation((ProxyMethodInvocation) invocation, state));
         state.returned = true;
         // A reactive transaction calls the method only on subscription. So if Spring has called the method already,
         // there was either no transaction or a blocking one, which has ended by now. Then there is no transaction to
@@ -109,7 +109,7 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
      *
      * <p>All of {@link ProxyMethodInvocation} is implemented, because a subclass of Spring's interceptor may need it.
      */
-    private record TransactionBodyInvocation(ProxyMethodInvocation invocation, InvocationState state)
+    private record RollbackOnCancelInvocation(ProxyMethodInvocation invocation, InvocationState state)
             implements ProxyMethodInvocation {
 
         @Override
@@ -169,12 +169,12 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
 
         @Override
         public MethodInvocation invocableClone() {
-            return new TransactionBodyInvocation((ProxyMethodInvocation) invocation.invocableClone(), state);
+            return new RollbackOnCancelInvocation((ProxyMethodInvocation) invocation.invocableClone(), state);
         }
 
         @Override
         public MethodInvocation invocableClone(Object... arguments) {
-            return new TransactionBodyInvocation((ProxyMethodInvocation) invocation.invocableClone(arguments), state);
+            return new RollbackOnCancelInvocation((ProxyMethodInvocation) invocation.invocableClone(arguments), state);
         }
 
         @Override

@@ -15,7 +15,7 @@ import java.util.function.LongSupplier;
  *     callers
  * @param shutdownCheck tells whether the engine rejects acquisitions because it is closing
  */
-public record EngineHooks(TimeSource time, LongSupplier spareCallCapacity, ShutdownCheck shutdownCheck) {
+public record EngineClockAndStatus(TimeSource time, LongSupplier spareCallCapacity, ShutdownCheck shutdownCheck) {
 
     /** Tells whether a new acquisition must fail because the {@code ReactiveRedisLocks} instance is shutting down. */
     @FunctionalInterface
@@ -38,9 +38,9 @@ public record EngineHooks(TimeSource time, LongSupplier spareCallCapacity, Shutd
      * @param time the clock and timers to use
      * @param closed tells whether to reject acquisitions because of a shutdown
      */
-    public static EngineHooks withoutEngine(TimeSource time, BooleanSupplier closed) {
+    public static EngineClockAndStatus withoutEngine(TimeSource time, BooleanSupplier closed) {
         // A call with several keys, such as withLocks, reads spareCallCapacity to decide how many keys to request in
         // parallel. Zero is a safe default: the call does not fail, but requests its keys one at a time.
-        return new EngineHooks(time, () -> 0, nested -> closed.getAsBoolean());
+        return new EngineClockAndStatus(time, () -> 0, nested -> closed.getAsBoolean());
     }
 }

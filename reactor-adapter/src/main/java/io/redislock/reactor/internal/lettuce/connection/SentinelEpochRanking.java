@@ -23,7 +23,7 @@ import reactor.core.publisher.Mono;
  * even if that Sentinel has missed a failover. Each failover raises the configuration epoch, so the Sentinel with the
  * highest epoch is put first.
  */
-final class SentinelRanking {
+final class SentinelEpochRanking {
 
     /**
      * The extra time that slow Sentinels get to reply, once enough other replies have arrived to rank the Sentinels. A
@@ -45,7 +45,7 @@ final class SentinelRanking {
      */
     private volatile Optional<Map<String, String>> newestReport = Optional.empty();
 
-    SentinelRanking(RedisClient client, RedisURI uri) {
+    SentinelEpochRanking(RedisClient client, RedisURI uri) {
         this.client = client;
         this.uri = uri;
     }
@@ -112,7 +112,8 @@ final class SentinelRanking {
                 .singleOrEmpty()
                 .doOnNext(master -> {
                     reports.put(sentinel, master);
-                    newestReport = reports.values().stream().max(Comparator.comparingLong(SentinelRanking::epochOf));
+                    newestReport = reports.values().stream()
+                            .max(Comparator.comparingLong(SentinelEpochRanking::epochOf));
                 })
                 .doOnError(failure -> reports.remove(sentinel))
                 .onErrorComplete(failure -> RedisErrorKind.of(failure) == RedisErrorKind.DENIED)

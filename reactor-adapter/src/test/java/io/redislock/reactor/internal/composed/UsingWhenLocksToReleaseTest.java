@@ -7,11 +7,11 @@ import reactor.util.context.Context;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-class UsingWhenLockTrackerTest {
+class UsingWhenLocksToReleaseTest {
 
     @Test
     void attachmentIsDisposedOnWhicheverSideOfTheEndItArrives() {
-        UsingWhenLockTracker locksToRelease = new UsingWhenLockTracker(Context.empty(), refusal -> { });
+        UsingWhenLocksToRelease locksToRelease = new UsingWhenLocksToRelease(Context.empty(), refusal -> { });
         Disposable early = Disposables.single();
         Disposable late = Disposables.single();
 

@@ -9,11 +9,11 @@ import org.jspecify.annotations.Nullable;
  * Supplies the application's current Lettuce client. The source may shut its client down and create another, as
  * Spring's connection factory does when it is restarted.
  */
-public interface RedisClientSource {
+public interface ApplicationRedisClientSource {
 
     /**
      * An internal interface of the {@code ReactiveRedisLocks} builder. It lets the Spring Boot starter pass in a
-     * {@link RedisClientSource} without a public builder method.
+     * {@link ApplicationRedisClientSource} without a public builder method.
      */
     interface ClientSourceSetter {
 
@@ -22,7 +22,7 @@ public interface RedisClientSource {
          * library then follows an application that replaces its client, as Spring's connection factory does on a
          * restart. Without this call, the library always uses the client that was passed to the builder.
          */
-        void useClientSource(RedisClientSource source);
+        void useClientSource(ApplicationRedisClientSource source);
     }
 
     /**

@@ -49,7 +49,7 @@ import reactor.util.context.ContextView;
  *
  * <p>This object's monitor guards the recorded locks. No application code runs under it.
  */
-public final class UsingWhenLockTracker {
+public final class UsingWhenLocksToRelease {
 
     private static final AsyncLogger LOG = AsyncLogger.of(RedisLock.class);
 
@@ -69,7 +69,7 @@ public final class UsingWhenLockTracker {
         final boolean finishOnCancel;
         /**
          * The time at which this lock first blocked another acquisition of the same {@code usingWhen}, or null if it
-         * never has. Guarded by the monitor of the {@code UsingWhenLockTracker}.
+         * never has. Guarded by the monitor of the {@code UsingWhenLocksToRelease}.
          */
         @Nullable Long blockingSinceNanos;
 
@@ -94,7 +94,7 @@ public final class UsingWhenLockTracker {
      * @param abortAcquisition a callback that cancels the acquisition, releases all locks, and then ends the call with
      *     the completion or error of the given {@code Mono}. The callback does nothing once the work has begun.
      */
-    UsingWhenLockTracker(ContextView outerContext, Consumer<Mono<?>> abortAcquisition) {
+    UsingWhenLocksToRelease(ContextView outerContext, Consumer<Mono<?>> abortAcquisition) {
         this.outerContext = outerContext;
         this.abortAcquisition = abortAcquisition;
     }
@@ -103,8 +103,8 @@ public final class UsingWhenLockTracker {
      * Returns the tracker of the {@code RedisLock.usingWhen} that will release a lock acquired with this Reactor
      * context. Returns {@code null} if the lock's subscriber must release the lock itself.
      */
-    public static @Nullable UsingWhenLockTracker findResponsibleForRelease(ContextView context) {
-        UsingWhenLockTracker enclosing = findEnclosing(context);
+    public static @Nullable UsingWhenLocksToRelease findResponsibleForRelease(ContextView context) {
+        UsingWhenLocksToRelease enclosing = findEnclosing(context);
         // Calls such as withLock and singleFlight release their own locks, even when they run inside a usingWhen.
         return enclosing != null && CallContext.of(context).ownedByUsingWhen() ? enclosing : null;
     }
@@ -114,12 +114,12 @@ public final class UsingWhenLockTracker {
      * {@code null} if there is none. Only the {@code Mono} that acquires the locks for a {@code usingWhen} has that
      * tracker in its context.
      */
-    public static @Nullable UsingWhenLockTracker findEnclosing(ContextView context) {
-        return context.getOrDefault(UsingWhenLockTracker.class, null);
+    public static @Nullable UsingWhenLocksToRelease findEnclosing(ContextView context) {
+        return context.getOrDefault(UsingWhenLocksToRelease.class, null);
     }
 
     Context addToContext(Context acquiring) {
-        return CallContext.withUsingWhenOwnership(acquiring).put(UsingWhenLockTracker.class, this);
+        return CallContext.withUsingWhenOwnership(acquiring).put(UsingWhenLocksToRelease.class, this);
     }
 
     /**
@@ -168,7 +168,7 @@ public final class UsingWhenLockTracker {
      * @return {@code rejection}, unchanged
      */
     public static <T> Mono<T> abortEnclosingAcquisitions(ContextView jobContext, Mono<T> rejection) {
-        for (UsingWhenLockTracker each = findEnclosing(jobContext); each != null; each =
+        for (UsingWhenLocksToRelease each = findEnclosing(jobContext); each != null; each =
                 findEnclosing(each.outerContext)) {
             each.abortAcquisition.accept(rejection);
         }
@@ -183,7 +183,7 @@ public final class UsingWhenLockTracker {
      * @param isFirstBusy true if this acquisition has not found the lock busy before
      */
     public void checkForSelfDeadlock(Object issuer, LockKey wanted, boolean isFirstBusy, long nowNanos) {
-        for (UsingWhenLockTracker each = this; each != null; each = findEnclosing(each.outerContext)) {
+        for (UsingWhenLocksToRelease each = this; each != null; each = findEnclosing(each.outerContext)) {
             TrackedLock blocking = each.findBlockingLock(issuer, wanted);
             if (blocking != null) {
                 each.warnOrAbortOnSelfDeadlock(blocking, WireText.shown(wanted.name()), isFirstBusy, nowNanos);

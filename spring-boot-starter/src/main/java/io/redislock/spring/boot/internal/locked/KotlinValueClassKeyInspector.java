@@ -13,7 +13,7 @@ import org.springframework.util.ReflectionUtils;
  * example in a collection. The same id can therefore appear as {@code 7} in the key of one method and as
  * {@code AccountId(v=7)} in the key of another, so that the two methods take different locks.
  */
-record KotlinValueClassBox(Object box) {
+record KotlinValueClassKeyInspector(Object box) {
 
     static boolean isValueClass(Class<?> type) {
         return KotlinDetector.isInlineClass(type);
@@ -23,7 +23,7 @@ record KotlinValueClassBox(Object box) {
      * Returns whether any key contains an opening parenthesis. This is a cheap first test for a boxed value class in a
      * key, because Kotlin's generated {@code toString()} writes such a box as {@code AccountId(v=7)}.
      */
-    static boolean anyKeyContainsParenthesis(List<String> keys) {
+    static boolean anyKeyResemblesValueClass(List<String> keys) {
         return String.join("", keys).contains("(");
     }
 
