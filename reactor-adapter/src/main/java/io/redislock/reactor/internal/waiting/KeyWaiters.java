@@ -113,9 +113,10 @@ final class KeyWaiters {
     }
 
     /**
-     * Sends a command to acquire the key for the first waiting call, if the time for that has come. Sometimes a retry
-     * needs no command, for example because this process itself holds the key. This method then tells the retrying call
-     * directly that the key is busy.
+     * Sends a command to acquire the key for the first waiting call, if such a command is due.
+     *
+     * <p>A command can be pointless, for example while this process itself holds the key. In that case, each waiting
+     * call that is due to try for the key is told "busy" without a round trip to Redis.
      *
      * @return the time at which to run this method again
      */
@@ -165,8 +166,9 @@ final class KeyWaiters {
             // The first waiter has not got the key yet, and the other waiters must not overtake it. So those whose
             // retry is due are told "busy", normally without asking Redis.
             for (Waiter behind; (behind = waiters.awaitingBehindFirst(Nanos.NEVER)) != null;) {
-                // This waiter is about to give up, although the key may have room for it. So ask Redis now, even if
-                // another process is ahead of this one in the queue for the lock.
+                // A call further back in line is about to give up. But both it and the first call want a read lock or a
+                // permit, and Redis might grant both. So try to acquire the key now, even if it is another process's
+                // turn. Otherwise the call could fail although a read lock or permit was available.
                 if (mustAttemptBeforeReportingBusy(behind, first, now)) {
                     startAttempt(first, now);
                     return renewalNanos;
@@ -203,9 +205,9 @@ final class KeyWaiters {
             return now;
         }
         if (pacer.isRetryDue(first)) {
-            // After finding the key busy, the pacer holds back further attempts until the key changes or expires. A
-            // scheduled retry must reach Redis anyway, so make the pacer forget "busy". Do this now, even if other
-            // processes go first, so that the retry is sent as soon as they are done.
+            // A waiting call's retry delay has elapsed, so discard the remembered "busy" reply from Redis. Otherwise
+            // that reply would postpone the next attempt until the key changes or expires. If other processes are
+            // queued ahead for the key, the attempt is then sent as soon as they have had their turn.
             pacer.onKeyMayBeFree();
         }
         fairness.joinQueueIfNeeded(first, now);
@@ -213,16 +215,17 @@ final class KeyWaiters {
     }
 
     /**
-     * Returns whether to try once more in Redis before a waiting call gives up with "busy". That is worthwhile if the
-     * key may have room for both this call and the first call in line. All of these conditions must hold:
+     * Returns whether to try once more to acquire the key, before the waiting call {@code behind} gives up with "busy".
+     * Readers and permit holders can hold a key together, so Redis might admit both {@code first} and {@code behind}.
+     * The result is true if all of these conditions hold:
      * <ul>
-     * <li>The call may not wait any longer.
-     * <li>Both calls want a read lock or a permit, so they might hold the key together.
-     * <li>The key is not known to be busy for the first call, which must be served before any other.
+     * <li>{@code behind} has no waiting time or retries left.
+     * <li>Both calls want a read lock or a permit.
+     * <li>{@code first}, which must be served before {@code behind}, still has a chance of getting the key.
      * </ul>
      *
-     * @param behind a call further back in line, which is about to be told "busy"
-     * @param first the first call in line
+     * @param behind a call further back in the line of calls that wait for the key
+     * @param first the first call in that line
      */
     private boolean mustAttemptBeforeReportingBusy(Waiter behind, Waiter first, long now) {
         return !behind.mayWait(now) && first.sharing().isShared() && behind.sharing().isShared()
@@ -231,9 +234,9 @@ final class KeyWaiters {
 
     private void startAttempt(Waiter first, long now) {
         if (!first.isAwaiting()) {
-            // Add this attempt to the number of attempts that the call reports to listeners. Only an unscheduled
-            // attempt, such as one after a change of the key, is added here. A scheduled attempt was added when it fell
-            // due.
+            // Each call counts its attempts for the lock listeners, normally when it arrives or wakes up to retry. This
+            // call is still sleeping between retries: an event, such as a change of the key, has triggered an extra
+            // attempt. Count that attempt here, or it would be missing from the total.
             first.countAttempt();
         }
         pacer.onAttemptStarted(first.sharing(), holders.isBusyFor(first), now);
@@ -299,9 +302,9 @@ final class KeyWaiters {
             pacer.recordBusyReply(reply.holderRemaining(), requester.options.retryDelay(),
                     requester.sharing().isShared() || fairness.isWaitingForReaders(), now);
             if (requester.state != Waiter.State.OUTSIDE && !requester.isAwaiting()) {
-                // Redis has replied "busy" while the waiting call was sleeping between two retries. An event, such as a
-                // change of the key, had triggered an extra attempt for that call. Tell the lock listeners about this
-                // attempt here, because the code below skips sleeping calls.
+                // This call is sleeping until its next retry. Meanwhile an event, such as a change of the key,
+                // triggered an extra attempt on its behalf, and Redis replied "busy". Report that attempt to the lock
+                // listeners here, because the code below skips sleeping calls.
                 requester.recordBusyAttemptForListeners(true);
                 steps.then(requester::reportBusyAttempts);
             }
@@ -354,11 +357,11 @@ final class KeyWaiters {
                 case HOLDER_EXPIRED -> !first.hasTimeToAskAgain(now);
             };
             if (!first.isAwaiting() || !blocked) {
-                // Now handle the waiters that are due to try for the key, but are behind the first in line:
-                // - If the key is busy for the first waiter, tell them all "busy", because they must not overtake it.
-                // - If the first waiter may still get the key, so may they, and they can wait for the next attempt.
-                //   Tell "busy" only to the calls that are older than their command timeout, because their answer is
-                //   overdue.
+                // Calls behind the first in line may also be waiting for an answer (the lock or "busy"). They must not
+                // overtake the first call, so "busy" is a valid answer for them even if the key is free.
+                // - If the key is busy for the first call, tell them all "busy" now.
+                // - Otherwise let them wait for the next attempt, which may get them the lock too. But a call is owed
+                //   an answer within its command timeout, so tell "busy" to those that arrived longer ago than that.
                 for (Waiter behind; (behind = waiters.awaitingBehindFirst(blocked ? Nanos.NEVER : now)) != null;) {
                     rescheduleOrRejectAsBusy(behind, now);
                 }
@@ -465,9 +468,9 @@ final class KeyWaiters {
     }
 
     /**
-     * Whether a lock can take another holder, such as a further reader, according to Redis's reply to an attempt to
-     * acquire it. {@code HOLDER_EXPIRED} means that the reply said no, but that the lease of the holder who was in the
-     * way has expired since.
+     * What Redis's reply to an acquire command says about whether one more caller, such as another reader, could get
+     * the lock now. {@code HOLDER_EXPIRED} means that Redis replied "busy", but reported that the current holder has no
+     * time left. The lock should therefore be free by now.
      */
     private enum RoomForAnotherHolder {
         AVAILABLE, NONE, HOLDER_EXPIRED, UNKNOWN;

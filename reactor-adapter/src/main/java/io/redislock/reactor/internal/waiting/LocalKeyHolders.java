@@ -133,9 +133,9 @@ final class LocalKeyHolders {
         if (!allChecked) {
             checkOwnershipOfAll(steps);
         } else if (oldest != null) {
-            // An earlier event, such as another lost lease, has already made every holder check in Redis that it still
-            // owns its lease. The key may have been deleted after those checks. One holder is enough to detect that, so
-            // only the oldest checks again.
+            // The remaining holders have already been told to verify their leases, for example after an earlier loss.
+            // But the key may have been deleted since then. All these leases are stored in that one key, so any holder
+            // would notice the deletion. Therefore only the oldest holder verifies its lease again.
             steps.then(oldest::keyChanged);
         }
     }

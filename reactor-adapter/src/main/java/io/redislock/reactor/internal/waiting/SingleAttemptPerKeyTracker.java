@@ -93,8 +93,11 @@ final class SingleAttemptPerKeyTracker {
     }
 
     /**
-     * Records that an attempt to acquire the key has brought neither a usable lock nor the reply "busy", and must be
-     * repeated at {@code atNanos}. This does not restart the command timeouts of the calls that wait for the key.
+     * Records that the attempt to acquire the key must be repeated at {@code atNanos}. For example, its command timed
+     * out, or the granted lock had expired before the reply arrived.
+     *
+     * <p>Each call that waits for the key fails if it gets no usable reply within its command timeout. Those timeouts
+     * keep running. If every repetition restarted them, a call could retry forever.
      */
     void repeatAttemptWithoutRestartingTimeouts(long now, long atNanos) {
         silentSinceNanos = timeoutStartExcludingLocalDelayNanos(now);

@@ -11,9 +11,12 @@ import io.redislock.LocalHold;
 public interface ActivityAwaitedAfterCancel {
 
     /**
-     * Returns whether this blocking function, coroutine or transaction was still running when it was cancelled or its
-     * lock was lost. If so, the later steps of its Reactor pipeline never start. So once this step has ended, the
-     * library knows that the whole pipeline has stopped.
+     * Returns whether this activity (a blocking function, coroutine or transaction) was still running when it was
+     * cancelled or its lock was lost.
+     *
+     * <p>The activity is one step of the application's Reactor pipeline that runs under the lock. If the result is
+     * true, the steps after it will never start. The end of the activity then proves that the whole pipeline has
+     * stopped.
      */
     boolean wasToldToStop();
 

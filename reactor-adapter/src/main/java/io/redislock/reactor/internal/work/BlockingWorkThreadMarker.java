@@ -13,9 +13,10 @@ import reactor.util.context.ContextView;
  *
  * <p>{@link ThreadLocalRestoringSubscriber} copies the marker into the Reactor context of each such call.
  *
- * <p>The function's thread can also end up running another caller's subscriber, for example by releasing a lock that
- * this caller waits for. That subscriber is not part of the function, so {@code ThreadLocalRestoringSubscriber} hides
- * the marker while the subscriber runs.
+ * <p>Unrelated code can also run on the marked thread. Suppose that the function releases a lock for which another part
+ * of the application is waiting. The release can grant the lock at once, and call the waiting subscriber on the same
+ * thread. That subscriber's own lock calls would wrongly count as made inside the function. So
+ * {@code ThreadLocalRestoringSubscriber} hides the marker while that subscriber runs.
  */
 public final class BlockingWorkThreadMarker {
 
@@ -26,8 +27,9 @@ public final class BlockingWorkThreadMarker {
     private final Scheduler scheduler;
     private final int nestingLevel;
     /**
-     * The outer blocking function whose lock call started this function, or {@code null} if there is none. Cleared when
-     * this function returns.
+     * The marker of the enclosing function, or {@code null} if there is none. Each marker stands for one application
+     * function that runs under a lock, as in {@code withLockCallable}. If function A calls {@code withLockCallable} to
+     * run function B, then B's marker points to A's marker until B returns.
      */
     private volatile @Nullable BlockingWorkThreadMarker caller;
     private volatile boolean returned;
@@ -100,10 +102,11 @@ public final class BlockingWorkThreadMarker {
      */
     static @Nullable WorkScope scopeOfCurrentThread() {
         BlockingWorkThreadMarker current = current();
-        // A thread-local marks the thread that runs a blocking function under a lock. If that function requests a
-        // second lock, the thread that emits the result is temporarily marked too. That thread may also run unrelated
-        // code, such as other subscribers of a Mono.cache. Such code must not count as running under the lock, so
-        // accept only the function's own thread.
+        // The marker can also be set on a thread that is not running the blocking function. When the function requests
+        // a second lock, the library copies the marker to the thread that delivers that lock. The copy serves only to
+        // avoid scheduling follow-up calls on the function's blocked thread. The delivering thread may also run
+        // unrelated code, such as other subscribers of a Mono.cache. That code must not count as holding the function's
+        // lock, so return the scope only on the function's own thread.
         return current != null && current.thread == Thread.currentThread() ? current.scope : null;
     }
 

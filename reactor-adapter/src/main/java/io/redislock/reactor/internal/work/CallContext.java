@@ -20,23 +20,25 @@ import reactor.util.context.ContextView;
  * <ul>
  * <li>{@link WorkScope} is set by {@code withLock} for its work. Nested calls, {@code RedisLock.current} and
  *     transactions find the enclosing work there.
- * <li>{@code CallContext} is set by {@code withLock}, {@code withLocks} and {@code singleFlight} for their
- *     acquisitions. It names the work that the lock is for.
+ * <li>{@code CallContext} is set by {@code withLock}, {@code withLocks} and {@code singleFlight} when they request a
+ *     lock. It names the work that will run under that lock.
  * <li>{@code UsingWhenLocksToRelease} is set by {@code RedisLock.usingWhen} for its acquisition. It is told of each
  *     acquired lock, and releases that lock even if a Reactor operator drops it.
  * <li>{@link WorkEnd} is set by {@code withLock} for its release. It says that the work has succeeded, so the lease may
  *     pass directly to the next waiting call in this process.
- * <li>{@link BlockingWorkThreadMarker} is set by {@link ThreadLocalRestoringSubscriber}. It says that a blocking
- *     function is waiting for this call. The call must therefore not wait for that function's thread.
+ * <li>{@link BlockingWorkThreadMarker} is set by {@link ThreadLocalRestoringSubscriber}. It says that the call comes
+ *     from blocking work, which may block its thread until the call ends. The library then avoids that thread's
+ *     scheduler, because a result that is queued behind the blocked work would never be delivered.
  * <li>{@code CallerTracingContext} is set by {@link ThreadLocalRestoringSubscriber} under a tracing agent. It holds the
  *     caller's trace, because the call's commands and signals often run while another caller's trace is current.
  * <li>{@code SingleFlight.LocksDecoratorHooks} is set by {@code ObservedLocks} and the Spring Boot starter for one
  *     {@code singleFlight} call. It holds their callbacks, such as one that observes the acquisition of the lock.
  * <li>{@code SingleFlight.SelfDeadlockDetectionKey} is set by {@code ValueLookupAndComputation} for the computation of
  *     a {@code singleFlight}. It reveals a nested call for the same key, which would wait for itself.
- * <li>{@link ExpectedLockDeletionMarker} is set by the starter's {@code SingleFlightCacheCall} for its
- *     {@code singleFlight} call. A deletion of the lock is then reported as a release, and the lease never passes
- *     directly to the next waiting call.
+ * <li>{@link ExpectedLockDeletionMarker} is set by the Spring Boot starter for the lock under which it loads a cache
+ *     entry. Evicting the entry deletes that lock on purpose, so the library reports a normal release instead of a lost
+ *     lock. Such a lock also never passes directly to the next waiting call, because an eviction aimed at the previous
+ *     holder would hit the new one.
  * <li>{@code TimeUntilFreeAfterRevoke} is set by the Actuator endpoint when it revokes a lock. The {@code revoke} call
  *     stores in it how long the key will take to become free.
  * <li>Micrometer's observation of the held lock is set by {@code ObservedLock} for the work, through the method
@@ -60,9 +62,9 @@ import reactor.util.context.ContextView;
  *     {@code null}
  * @param hasAdmissionPriority whether the call continues an operation that load shedding has already let in, as the
  *     second key of a {@code withLocks} does. Load shedding then favors it, like a call from running work.
- * @param awaitedByRunningWork whether running work waits for this call although the call is not nested in that work. An
- *     example is the acquisition that the callers of a {@code singleFlight} share. Such a call is still accepted while
- *     shutdown lets running work finish.
+ * @param awaitedByRunningWork whether the library makes this call on behalf of running work. For example,
+ *     {@code singleFlight} acquires one lock for all its callers, and one of those callers may be running work.
+ *     Shutdown lets running work finish, so it still accepts such a call.
  */
 public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScope acquiringScope,
         boolean ownedByUsingWhen, @Nullable MultiKeyCallbacks multiKeyCallbacks, boolean hasAdmissionPriority,
@@ -102,9 +104,9 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
      */
     public static CallContext of(ContextView context) {
         CallContext call = Objects.requireNonNull(context.getOrDefault(CallContext.class, EMPTY));
-        // Both the stored CallContext and a separate WorkScope entry say which withLock encloses this code. The
-        // CallContext can name the wrong withLock, or none: it may have been written further out, or copied from
-        // another context with putAll. So if they differ, trust the WorkScope entry.
+        // The context's WorkScope entry identifies the withLock that encloses this code. The field inheritedScope is
+        // only a copy of that entry, made when the CallContext was stored. A nested withLock or a Context.putAll may
+        // have replaced the entry since then, so update the copy if it differs.
         WorkScope work = WorkScope.current(context);
         return work == call.inheritedScope ? call
                 : new CallContext(work, call.acquiringScope, call.ownedByUsingWhen, call.multiKeyCallbacks,
@@ -208,10 +210,10 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
         Context unowned = withoutUsingWhenOwnership(caller);
         CallContext call = of(unowned);
         Context work = unowned.put(WorkScope.class, scope);
-        // The request for this lock may carry the flag awaitedByRunningWork, which lets a request through during
-        // shutdown. The code that runs under this lock must not inherit the flag. Shutdown should accept that code's
-        // lock requests only while the code is running. With the flag, a background task that the code has left behind
-        // could still acquire locks.
+        // Clear the flag awaitedByRunningWork, which makes the library accept a lock request even during shutdown. The
+        // code under this lock does not need the flag: while that code runs, its WorkScope gets its requests accepted.
+        // If the flag stayed in the context, a background task that outlives the code could still acquire locks during
+        // shutdown.
         return call.awaitedByRunningWork
                 ? new CallContext(scope, call.acquiringScope, false, call.multiKeyCallbacks, call.hasAdmissionPriority,
                         false).storeIn(work) : work;
