@@ -61,8 +61,9 @@ public final class CrossProcessContentionState {
      */
     private boolean roomLeft;
     /**
-     * Decides when this process leaves the key free for a moment, so that clients that do not use the queue of
-     * processes can get it. The field is {@code null} until the key is first released while local callers wait.
+     * Decides when this process waits a moment before it acquires the key again. Without such pauses, a busy process
+     * could starve clients that do not take turns with it, such as other lock libraries. The field is {@code null}
+     * until this process first releases the key while another of its callers is waiting.
      */
     private @Nullable FairnessPauseSchedule pauseSchedule;
 
@@ -197,12 +198,12 @@ public final class CrossProcessContentionState {
         private static final long MAX_INTERVAL_WITHOUT_QUEUE_NANOS = 8 * TIME_SLICE_NANOS;
         private static final long MAX_INTERVAL_NANOS = ProcessQueueStore.RENEWAL_PERIOD.toNanos();
         /**
-         * Extra time that lets distant processes acquire the key while this process pauses to give them a chance. The
-         * pause lasts one Redis round trip plus this time.
+         * Extra time for competitors with a slow connection to acquire the key while this process pauses to give them a
+         * chance. The pause lasts one Redis round trip plus this time.
          *
-         * <p>The pause must end while a competitor still holds the key, or this process would never notice the
-         * competitor. A busy competitor keeps the key for {@code TIME_SLICE_NANOS}. Keep this value well below that
-         * time (under half).
+         * <p>Keep this value under half of {@code TIME_SLICE_NANOS}. A competitor that acquires the key in a loop gives
+         * it up after that time. If the pause lasted longer, this process would find the key free again. It would
+         * wrongly conclude that no other client wants the key, and would pause less often.
          */
         private static final long LATENCY_ALLOWANCE_NANOS = TIME_SLICE_NANOS * 2 / 5;
 
@@ -244,7 +245,10 @@ public final class CrossProcessContentionState {
         }
 
         /**
-         * @param afterOtherProcess whether another process was seen holding the lock since this one last acquired it
+         * Records that this process has acquired the lock.
+         *
+         * @param afterOtherProcess whether another process was seen holding the lock between the previous acquisition
+         *     and the present one
          */
         void onAcquired(long nowNanos, boolean afterOtherProcess) {
             if (afterOtherProcess) {

@@ -114,10 +114,11 @@ public final class CrossProcessQueueManager {
         // The last queue command failed, so use no queue until a test command succeeds. Start the next backoff pause
         // before sending the test, so that other callers do not send tests too.
         failureBackoff.onFailure();
-        // A command for the queue of waiting processes has failed. Test whether such commands work again, by renewing
-        // the Redis key that names the queue's last entry. That key's name never changes, so repeated ACL denials merge
-        // into one ACL LOG entry.
-        // Send the test from the timer thread, because no command should be sent under the caller's Java monitor.
+        // A command for the queue of waiting processes has failed, perhaps because an ACL denied it. Test whether such
+        // commands work again, by renewing the expiry of the queue's tail key. Every test for this lock uses that same
+        // key, so repeated denials add only one entry to Redis's ACL LOG.
+        // The calling thread may hold a Java monitor, under which no command should be sent. So the timer thread sends
+        // the test.
         time.schedule(() -> queue.renewIfExists(tailKey(key))
                 .subscribe(exists -> failureBackoff.onSuccess(), this::backOffFromQueueing), Duration.ZERO);
         return null;

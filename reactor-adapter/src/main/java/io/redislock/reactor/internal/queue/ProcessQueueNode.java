@@ -105,10 +105,11 @@ public final class ProcessQueueNode {
     }
 
     public void joinQueue() {
-        // Join the queue by writing this entry's ID to the tail key, which names the queue's last entry. The old value
-        // names the entry to wait behind. If the command was resent, ignore the old value and act as the first in the
-        // queue. Redis may have run the command twice, so this entry could otherwise wait for itself or for an entry
-        // behind it.
+        // Join the queue of waiting processes. The tail key holds the ID of the queue's last entry. Write this entry's
+        // ID there; Redis returns the previous ID, which is the entry to wait behind.
+        // After a reconnect, Lettuce may resend the write, so Redis may run it twice. The second run returns this
+        // entry's own ID, or the ID of an entry that joined in between. Waiting behind either would be a deadlock. So
+        // after a resend, ignore the returned ID and act as the first in the queue.
         Mono.zipDelayError(store.getAndSet(CrossProcessQueueManager.nodeKey(key, id), WAITING),
                 store.getAndSet(CrossProcessQueueManager.tailKey(key), id))
                 .map(both -> both.getT2().reply().filter(previousTail -> !both.getT2().resent()))
@@ -158,8 +159,9 @@ public final class ProcessQueueNode {
     public void rereadPredecessorUnlessThrottled() {
         synchronized (this) {
             if (unchangedReads >= MAX_IMMEDIATE_READS) {
-                // Too many reads have found the process ahead of this one still waiting. Skip this read; a timer polls
-                // instead.
+                // This process is queued for a lock, and rereads the Redis key of the preceding process after each
+                // change notification. Too many recent reads have shown no change, so the notifications are probably
+                // false. Ignore this notification to avoid a busy loop; a timer still polls the key.
                 return;
             }
         }
@@ -255,17 +257,19 @@ public final class ProcessQueueNode {
     private void announceDeparture(@Nullable String predecessorId) {
         renewalTimer.dispose();
         rereadTimer.dispose();
-        // The next process in the queue watches this process's Redis key through client tracking. Signal the departure
-        // by overwriting that key. Deleting it could leak memory in Redis: Redis tracks a key that was read until the
-        // key changes, and a deleted key would never change again.
+        // This process is leaving the queue, and tells the next process by overwriting its own Redis key. Deleting the
+        // key could leak memory in Redis. The next process would be notified, and would read the deleted key. Client
+        // tracking would then remember that key until its next change, which would never come.
         Mono.whenDelayError(
                         store.setAndNotify(CrossProcessQueueManager.nodeKey(key, id),
                                 predecessorId == null ? PASSED : predecessorId),
-                        // This process is leaving the queue. If the tail key still names its entry as the last one:
-                        // - If another entry waits ahead, name that entry instead, so that newcomers wait behind it.
-                        // - Otherwise the queue is empty. Normally let the tail key expire; until then, it signals that
-                        //   processes compete for the lock.
-                        // - But if this process had only queued behind its own earlier entry, delete the tail key. This
+                        // This process is leaving the queue. The tail key holds the ID of the queue's last entry. If
+                        // that is still the departing entry, there are three cases:
+                        // - Another entry waits ahead. Store that entry's ID, so that newcomers wait behind it.
+                        // - The queue is now empty. Normally leave the tail key to expire. Until then, it shows that
+                        //   several processes compete for the lock.
+                        // - The queue is now empty, and this process joined it twice in a row (it joins anew for a
+                        //   later acquisition). No other process joined in between, so delete the tail key. This
                         //   process would otherwise mistake the leftover key for a sign of competitors.
                         predecessorId != null || lastJoinerWasLocal
                                 ? store.compareAndSet(CrossProcessQueueManager.tailKey(key), id, predecessorId)

@@ -23,9 +23,10 @@ public interface InspectionStore {
     Mono<String> readHolderNote(LockKey key, String owner, Duration timeout);
 
     /**
-     * Stores {@code text} in Redis as a note: a description of who holds the lock, kept under a separate key. The
-     * parameter {@code owner} is the owner value of that holder. The note expires after {@code lifeMillis}. If
-     * {@code lifeMillis} is zero, the note is deleted instead.
+     * Stores {@code text}, a description of who holds the lock, under a separate Redis key.
+     *
+     * @param owner the token that is stored in the lock's key to identify the holder
+     * @param lifeMillis the time after which the description expires, or zero to delete the description instead
      */
     Mono<Void> setHolderNote(LockKey key, String owner, String text, long lifeMillis, Duration timeout);
 }

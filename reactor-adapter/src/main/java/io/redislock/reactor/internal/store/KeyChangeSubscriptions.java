@@ -128,9 +128,15 @@ public final class KeyChangeSubscriptions {
     }
 
     /**
-     * Subscribes to the channel of {@code node}, a Redis key that stands for one process in the queue for a lock. A
-     * message will then report when that process leaves the queue. Unsubscribes instead if {@code value}, just read
-     * from the key, shows that the process no longer waits: the key will not change again.
+     * Starts or stops listening for another process to leave the queue for a lock. A process that leaves announces this
+     * on a Pub/Sub channel of its own.
+     * <ul>
+     * <li>If that process is still waiting, this method subscribes to the channel.
+     * <li>If that process has already left, this method unsubscribes, because no further message will come.
+     * </ul>
+     *
+     * @param node the Redis key in which the other process records whether it is waiting
+     * @param value the value just read from that key
      */
     public void subscribeOrUnsubscribeQueueNode(String node, Optional<String> value) {
         if (value.filter(ProcessQueueStore.WAITING::equals).isPresent()) {
@@ -167,10 +173,11 @@ public final class KeyChangeSubscriptions {
     /**
      * Handles a Pub/Sub message that says that a key has changed.
      * <ul>
-     * <li>If another process made the change, this method notifies the callers that wait for the key. But if this
-     *     process did not act on the previous message, it unsubscribes instead.
-     * <li>If this process made the change, no caller needs to be notified. This method only unsubscribes if no caller
-     *     is waiting for the key any more.
+     * <li>After a change by another process, this method normally wakes the waiting callers, which then check the key.
+     *     But if no check has found the key busy since the previous message, this process has stopped trying for the
+     *     key. Further messages would be wasted, so this method unsubscribes instead.
+     * <li>After a change by this process, this method wakes no callers. It unsubscribes unless a caller is still
+     *     waiting for the key.
      * </ul>
      *
      * @param isOwnChange whether this process made the change
@@ -243,8 +250,13 @@ public final class KeyChangeSubscriptions {
     }
 
     /**
-     * Unsubscribes from the channel of each idle key. A key is idle if no caller waits to acquire it and this process
-     * has not read it within {@link ProcessQueueStore#KEY_LIFETIME}.
+     * Ends the Pub/Sub subscriptions that this process no longer needs. A subscription to the changes of a key is kept
+     * in two cases:
+     * <ul>
+     * <li>A caller is waiting to acquire the key.
+     * <li>This process has read the key within {@link ProcessQueueStore#KEY_LIFETIME}. This case covers a process that
+     *     is queued for a lock: it watches the key of the preceding process, and reads that key regularly.
+     * </ul>
      */
     private void unsubscribeIdleKeys() {
         List<String> idle;

@@ -38,8 +38,8 @@ public interface ProcessQueueStore {
     Mono<Answer<Optional<String>>> getAndSet(String key, String value);
 
     /**
-     * Sets the value of a node, the Redis key that stands for one process in the queue for a lock. Also notifies the
-     * process behind it in the queue, which may be waiting for that value to change.
+     * Writes a process's new state to the Redis key that represents that process in the queue for a lock. Also notifies
+     * the next process in the queue, which may be waiting for that state to change.
      */
     default Mono<?> setAndNotify(String key, String value) {
         return getAndSet(key, value);

@@ -6,8 +6,8 @@ import java.time.Duration;
 import reactor.core.publisher.Mono;
 
 /**
- * Combines several commands for a shared key (a key of readers or permits) into one command. The combined command is
- * sent, answered and failed like any command of a {@link LockStore}.
+ * Combines several commands for one read lock or semaphore into a single Redis command. The combined command is sent,
+ * and reports its reply or failure, in the same way as any command of a {@link LockStore}.
  */
 public interface SharedKeyBatchStore {
 

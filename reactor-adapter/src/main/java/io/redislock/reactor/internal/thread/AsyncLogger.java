@@ -15,7 +15,10 @@ import reactor.util.Loggers;
  */
 public final class AsyncLogger {
 
-    /** The number of unwritten lines beyond which new lines are dropped. So many lines take a few megabytes. */
+    /**
+     * The maximum number of log lines that may wait to be written; further lines are dropped. A full queue takes a few
+     * megabytes of memory.
+     */
     private static final int MAX_QUEUED_LINES = 10_000;
 
     private static final OnDemandThreadScheduler THREAD = new OnDemandThreadScheduler("redislock-log", true,

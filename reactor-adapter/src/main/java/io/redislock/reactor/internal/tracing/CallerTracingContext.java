@@ -36,15 +36,19 @@ public final class CallerTracingContext {
     private static final Runnable STEP_RUNNER = () -> {
         runPendingStep();
         // The caller's code has returned normally, but the tracing agent's wrapper around this Runnable may still
-        // throw. runInTrace rethrows an exception if PENDING_STEP is null, as it is while the caller's code runs. So
-        // put a no-op into PENDING_STEP, which makes runInTrace only log the agent's exception.
+        // throw. runInTrace uses PENDING_STEP to tell where an exception came from. Null means the caller's code, and
+        // the exception is rethrown. Non-null means the agent, and the exception is only logged. So store a no-op to
+        // mark any later exception as the agent's.
         PENDING_STEP.set(() -> { });
     };
     private static final AtomicBoolean AGENT_DETECTED = new AtomicBoolean();
 
     /**
-     * A snapshot of "no trace", or {@code null} until a tracing agent is detected. An untraced call uses this snapshot.
-     * Otherwise its commands, when sent from another caller's thread, would appear in that caller's trace.
+     * A tracing context that contains no trace, for use by untraced calls. It is {@code null} until a tracing agent is
+     * detected.
+     *
+     * <p>The library may send a call's commands from a thread that is working for a different, traced caller. Without
+     * the empty context, those commands would appear in that other caller's trace.
      */
     private static volatile @Nullable CallerTracingContext emptyContext;
 
@@ -71,10 +75,12 @@ public final class CallerTracingContext {
 
     private static @Nullable CallerTracingContext ofCurrentThread() {
         try {
-            // A tracing agent registers a hook with Schedulers.onScheduleHook, and onSchedule applies that hook. The
-            // result is a wrapper that runs the task in the trace that is current now. The agent's hook on Reactor
-            // operators is no alternative. It restores a trace only during a signal such as onNext, and cannot clear
-            // the thread's trace for an untraced caller.
+            // Capture the thread's trace through the hook that a tracing agent registers with
+            // Schedulers.onScheduleHook. onSchedule applies that hook, and returns a wrapper that runs the task in the
+            // captured trace.
+            // Agents also install a second hook, on Reactor operators, but that hook is not enough. It restores a trace
+            // only during a signal such as onNext. It also cannot clear a thread's trace, so an untraced caller's
+            // commands could appear in another caller's trace.
             Runnable wrapped = Schedulers.onSchedule(STEP_RUNNER);
             return wrapped == STEP_RUNNER ? null : new CallerTracingContext(wrapped);
         } catch (RuntimeException thrown) {
@@ -91,9 +97,9 @@ public final class CallerTracingContext {
      */
     public static @Nullable CallerTracingContext of(ContextView context) {
         CallerTracingContext own = context.getOrDefault(CallerTracingContext.class, null);
-        // An untraced call gets emptyContext, which hides any trace that the thread has from another caller. That is
-        // needed only while a tracing agent is active, and an agent can stop at any time. ofCurrentThread() serves as
-        // the test here, because it returns null when no agent is active.
+        // An untraced call may run on a thread that carries another caller's trace. Return emptyContext to hide that
+        // trace, but only while a tracing agent is active. An agent can stop at any time, so check for one on each
+        // call: ofCurrentThread() returns null if no agent is active.
         return own != null || emptyContext == null || ofCurrentThread() == null ? own : emptyContext;
     }
 

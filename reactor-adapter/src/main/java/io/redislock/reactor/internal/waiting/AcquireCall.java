@@ -242,10 +242,11 @@ abstract class AcquireCall {
     void signalUnavailable(Throwable reason) {
         Throwable failure = Unavailable.unavailable(key, reason);
         dispatchSignal(() -> {
-            // Record the failure as an outage, and choose which kind of success will end that outage. Normally, any
-            // reply to an attempt to acquire a lock is enough. But a failure that wraps another exception may stem from
-            // a Redis error such as "out of memory". Redis can still reply "busy" in that state, so only a successful
-            // write proves that it has recovered.
+            // Record the failure as an outage, and choose which kind of success will end that outage.
+            // - If the failure has no cause, any reply to an attempt to acquire a lock ends the outage.
+            // - If the failure has a cause, only a successful write ends the outage. The cause is not inspected, so
+            //   assume the worst: an error reply such as "out of memory". A Redis that is out of memory can still reply
+            //   that a lock is busy, so such a reply would not prove recovery.
             CallKind kind = reason.getCause() == null ? CallKind.ATTEMPT : CallKind.WRITE;
             environment.signals().outages().onFailure(kind, key.name(), reason);
             if (failure instanceof LockUnavailableException unavailable) {

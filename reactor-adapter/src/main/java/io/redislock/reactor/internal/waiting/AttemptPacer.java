@@ -58,8 +58,11 @@ final class AttemptPacer {
     }
 
     /**
-     * Returns whether the first call in line is due to try for the lock again. If Redis does not report changes of the
-     * key, also returns true when a call further back has asked for a retry.
+     * Returns whether the first of the calls that wait for the lock is due to try again.
+     *
+     * <p>Only the first call tries, on behalf of all waiting calls. When Redis's change notifications are unavailable,
+     * the calls rely on such retries to notice a release. In that case, a retry that falls due for a call further back
+     * also makes the first call try.
      */
     boolean isRetryDue(Waiter first) {
         return first.isAwaiting() || pollDue;
@@ -176,9 +179,9 @@ final class AttemptPacer {
          */
         private static final long MIN_GAP_NANOS = 2 * Nanos.PTTL_RESOLUTION_NANOS;
         /**
-         * Sets how fast the pause between attempts grows on a key with readers or permits. With 16, each fruitless
-         * attempt lengthens the pause by a sixteenth, so the pause stays at about a sixteenth of the time waited so
-         * far.
+         * Sets how fast the pause between attempts to acquire a read lock or a semaphore permit grows. With 16, each
+         * fruitless attempt lengthens the pause by a sixteenth. Growth this slow keeps the pause short compared with
+         * the total time waited.
          */
         private static final int SHARED_KEY_GROWTH_DIVISOR = 16;
 

@@ -70,9 +70,11 @@ final class CrossProcessFairness {
         if (isFirstInQueue() || !mustQueue(first, now)) {
             return entry.turn.fairnessPauseEndNanos();
         }
-        // This process normally waits for its turn. But finding its position in the queue may be slow, so a retry that
-        // is due may go ahead while the position is unknown. A call's first attempt may not: a caller that takes the
-        // lock in a loop would then always jump the queue.
+        // Processes queue for the lock in Redis, and this process is not known to be first. After joining the queue, a
+        // process needs a reply from Redis to learn its position, and that reply may be slow. So allow a retry that is
+        // due while the position is still unknown.
+        // Do not allow a call's first attempt. A caller that takes the lock in a loop rejoins the queue with each call.
+        // Each first attempt would be sent before Redis replied, so that caller would always jump the queue.
         return first.isAwaiting() && first.hasRetried() && !isNodeInState(ProcessQueueNode.State.BEHIND) ? now
                 : Nanos.NEVER;
     }
@@ -201,13 +203,13 @@ final class CrossProcessFairness {
      * Counts one occasion on which this process was first in the queue for the lock, but another process got the lock.
      * If that keeps happening, this method assumes that the queue has split, and repairs it.
      *
-     * <p>A queue splits when an entry in the middle expires, for example because its process has died. Each process
-     * watches only the entry directly ahead of its own. So the process behind the expired entry believes that it is
-     * first. From then on, the rear part of the queue competes with the front part.
+     * <p>Each process watches only the queue entry directly ahead of its own. If an entry in the middle expires, the
+     * process behind that entry wrongly believes that it is first. The queue then has a front part and a rear part,
+     * whose first processes compete for the lock. There is still only one place to join: the end of the rear part.
      *
-     * <p>As a repair, this process adds a second entry of its own at the very back. Each competing process leaves the
-     * queue when it gets the lock, and has to rejoin behind that second entry. The competitors thus soon all wait for
-     * this process.
+     * <p>This process may be first in either part. As a repair, it keeps its place and also joins the queue a second
+     * time. Every process leaves the queue when it gets the lock, and can rejoin only behind that second entry. So the
+     * entries ahead drain away, and the competitors wait in a single line until this process has had the lock.
      */
     private void countLostRaceAndRepairSplitQueue(Waiter first, long now) {
         if (lostRaces++ == 0) {

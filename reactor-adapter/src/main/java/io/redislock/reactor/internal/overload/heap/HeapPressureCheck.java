@@ -48,8 +48,9 @@ public final class HeapPressureCheck {
     private static volatile @Nullable ConcurrentGcHeapCheck concurrentCollector;
 
     /**
-     * Each memory pool's {@code getCollectionUsage()} at the time when unfinished calls began to pile up. This value
-     * may come from a GC that ran hours ago, so a pool's usage is ignored until it changes.
+     * The first {@code getCollectionUsage()} reading that this check took from each memory pool. That reading may come
+     * from a GC that ran hours ago, so it serves only as a baseline. When a later reading differs from the baseline, a
+     * new GC has run, and the later reading can be trusted.
      */
     private final Map<MemoryPoolMXBean, Long> usageAtBacklogStart = new HashMap<>();
     private long lastG1OldGenerationUsage = -1;

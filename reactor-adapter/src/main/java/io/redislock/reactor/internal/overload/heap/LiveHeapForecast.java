@@ -15,9 +15,11 @@ final class LiveHeapForecast {
 
     private static final double ALMOST_EXHAUSTED_RATIO = 0.9;
     /**
-     * The weight of the previous average when a GC cycle updates the survival rate (the share of new data that survives
-     * collection). The cycle's own result is weighted by the bytes of new data that the cycle examined. The previous
-     * average is weighted by a fixed number of bytes: this fraction of the maximum heap.
+     * Sets how strongly the survival rate is smoothed. That rate is the share of new data that survives a GC cycle,
+     * kept as a running weighted average.
+     *
+     * <p>After each cycle, the cycle's own rate is weighted by the bytes of new data that the cycle examined. The
+     * previous average is weighted by this constant times the maximum heap size.
      */
     private static final double PREVIOUS_RATE_WEIGHT = 0.125;
 
