@@ -98,11 +98,13 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
     }
 
     /**
-     * Acquires a lock for a job: a lock call made inside the work of {@code whileLeader}. Marks the lock so that a
-     * shutdown waits for the job's result.
-     *
-     * <p>If the acquisition fails because of a shutdown, the error is delayed until the leadership has ended. An
-     * immediate error would fail the leader's work and cancel its other jobs.
+     * Lets an elected leader's jobs finish during a shutdown. A job is a lock call, such as {@code withLock}, that the
+     * application makes inside {@code whileLeader}.
+     * <ul>
+     * <li>If the job gets its lock, this method marks the lock so that a shutdown waits for the job to finish.
+     * <li>If a shutdown rejects the job, this method delays the error until the leadership has ended. An immediate
+     *     error would fail the leader's whole pipeline, and so cancel the jobs that are still running.
+     * </ul>
      */
     private Mono<RedisLock> coordinateLeaderJobWithShutdown(Mono<RedisLock> lock, WorkScope term,
             CallContext.@Nullable MultiKeyCallbacks multiKeyPart, ContextView context) {
@@ -110,10 +112,10 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
                 error -> error instanceof LockUnavailableException && shutdown.mustRejectAcquisition(false), error -> {
                     Mono<RedisLock> rejection = shutdown.failAfterLeaderTerm(term, error);
                     if (multiKeyPart != null) {
-                        // An elected leader has requested several keys in one call, and shutdown has rejected one key.
-                        // The error is delayed until the leader steps down, because it would cancel the leader's other
-                        // running tasks. Release the call's other keys now, or shutdown would have to wait for them
-                        // during that delay.
+                        // This key is one of several that a call such as withLocks needs. The library is shutting down
+                        // and grants no new locks, so that call cannot succeed. However, the call gets its error only
+                        // after a delay. Release its other keys now, or it would keep them during the delay and hold up
+                        // the shutdown.
                         multiKeyPart.releaseAllAndAbort(rejection);
                     }
                     return UsingWhenLocksToRelease.abortEnclosingAcquisitions(context, rejection);

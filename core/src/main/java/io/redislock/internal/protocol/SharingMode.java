@@ -42,8 +42,8 @@ public record SharingMode(Kind kind, int maxHolders) {
     }
 
     /**
-     * Returns whether this mode and the other may be used on the same key. Read locks mix with exclusive locks, but
-     * permits mix only with permits.
+     * Returns whether callers may use the same key name in both modes. Read locks and exclusive locks may use one key,
+     * and then wait for each other. A semaphore's key cannot also be used for either kind of lock.
      */
     public boolean isAllowedOnSameKeyAs(SharingMode other) {
         return (kind == Kind.PERMITS) == (other.kind == Kind.PERMITS);

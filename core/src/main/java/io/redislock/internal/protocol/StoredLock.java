@@ -20,8 +20,8 @@ public record StoredLock(LockInfo.Kind kind, Map<String, Long> leases) {
     public static final long NO_EXPIRY = Long.MAX_VALUE;
 
     /**
-     * Matches one {@code deadline:owner} entry in the value of a key that readers or permits hold. {@code shared.lua}
-     * describes the format.
+     * Matches one {@code deadline:owner} entry in the Redis value of a read lock or semaphore. Such a value lists one
+     * entry per holder, in the format that {@code shared.lua} describes.
      */
     private static final Pattern LEASE_PATTERN = Pattern.compile(" ([-\\d]\\d{13}):(\\S{32})");
 

@@ -264,9 +264,10 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
                 Mono.defer(() -> locks.acquireOrFail(keys.get(index), budget.optionsWithRemainingWait()))
                         .subscribe(this);
                 if (!servedByEngine) {
-                    // An application's decorator is delaying the request for this key, perhaps to wait for another
-                    // caller. Keys are requested in parallel, so keys that sort after this one may already be held.
-                    // Release them, because holding them during the delay could deadlock.
+                    // The request has not reached the library yet: the application's wrapper around ReactiveRedisLocks
+                    // may be making it wait for another caller. So treat this key as busy, and release the keys that
+                    // sort after it. Calls avoid deadlocks by never waiting for a key while they hold a key that sorts
+                    // later.
                     onWaitStarted();
                 }
             }
@@ -276,10 +277,10 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         public void attachEngine(EngineClockAndStatus engine) {
             servedByEngine = true;
             budget.startClock(engine.time());
-            // The request has reached the library's real implementation rather than a mock, so keys may now be
-            // requested in parallel. Parallel requests are safe only because the real implementation reports each busy
-            // key. On such a report, this call releases the keys that sort after the busy key. Otherwise two calls
-            // could each hold a key that the other waits for.
+            // Allow this call to request its keys in parallel from now on. That is safe only if busy keys are reported,
+            // so that the call can give up keys instead of deadlocking with another call. The application's own
+            // ReactiveRedisLocks, such as a test double, might not report them. The library's implementation does, and
+            // only that implementation calls this method.
             spareCallCapacity = engine.spareCallCapacity();
         }
 
@@ -290,8 +291,9 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         @Override
         public void onWaitStarted() {
             updateIfStillCurrent(steps -> {
-                // The report that this key is busy can arrive after this call has already obtained the key. Keep the
-                // other keys in that case: if they were released now, nothing would request them again.
+                // While this key is busy, the call gives up the keys that sort after it. The arrival of this key's lock
+                // then makes the call request those keys again. A late "busy" report can come after the lock has
+                // already arrived. Ignore such a report, because keys released now would never be requested again.
                 if (lock == null) {
                     releasePartsFrom(index + 1, steps);
                 }

@@ -19,10 +19,11 @@ import reactor.util.context.ContextView;
  * Handles a call that acquires a key from inside another lock call, such as {@code withLock}. If the outer call holds
  * the same key:
  * <ul>
- *   <li>A reentrant call shares the outer lock without sending a command. It fails if that lock does not meet its
- *       options.
- *   <li>A non-reentrant call proceeds as usual, with a warning if the outer lock blocks it.
- *   <li>An upgrade from a read lock to a write lock fails.
+ * <li>A reentrant inner call shares the outer lock without sending a command. The inner call fails if it needs
+ *     something that the outer lock lacks, such as a fencing token.
+ * <li>A non-reentrant inner call tries to acquire the key as usual. This class logs a warning if the call would wait
+ *     for the outer lock.
+ * <li>Any inner call fails if it wants the write lock while the outer call holds the read lock.
  * </ul>
  *
  * @param issuer identifies the {@code ReactiveRedisLocks} on which the call is made

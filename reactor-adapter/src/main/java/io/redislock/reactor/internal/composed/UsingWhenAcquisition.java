@@ -47,10 +47,13 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
     }
 
     /**
-     * Subscribes to the {@code Mono} that acquires the lock for {@code RedisLock.usingWhen}. Whichever comes first
-     * decides the outcome: a lock, an error, an empty completion or a cancellation.
-     *
-     * <p>Emitting a lock is safe even during a cancellation, because the downstream subscriber still releases it.
+     * Subscribes to the {@code Mono} that acquires the lock for {@code RedisLock.usingWhen}, and passes the lock
+     * downstream. The lock's arrival can race with a cancellation, but the lock is released either way:
+     * <ul>
+     * <li>If the cancellation comes first, this class releases the lock.
+     * <li>If the lock comes first, this class passes it on, and the downstream subscriber releases it even after
+     *     cancelling.
+     * </ul>
      */
     private static final class AcquisitionSubscriber extends Operators.DeferredSubscription
             implements CoreSubscriber<RedisLock> {
@@ -74,10 +77,10 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
         @Override
         public void onNext(RedisLock emitted) {
             if (!tryClaimOutcome()) {
-                // The application's Mono has emitted a lock after RedisLock.usingWhen ended, for example by a
-                // cancellation. Release the lock here, or it could leak. The cleanup of usingWhen covers only the locks
-                // that the library granted to this subscription. The Mono may have emitted a different object: its own
-                // wrapper around a lock, or a lock that the application acquired earlier.
+                // RedisLock.usingWhen has already been cancelled or has otherwise ended, and now the application's Mono
+                // emits a lock. usingWhen releases the locks that the library granted to this subscription. But the
+                // emitted object may be something else: the application's own wrapper around a lock, or a lock acquired
+                // earlier. So release the emitted object here, or it could leak.
                 Mono.defer(emitted::release).subscribe(null, null, null, actual.currentContext());
                 return;
             }

@@ -25,9 +25,9 @@ import reactor.util.context.ContextView;
  *
  * <p>The application passes {@code usingWhen} a {@code Mono} that acquires locks, and the work to run under them.
  * Operators in that {@code Mono} may discard an acquired lock, so that {@code usingWhen} never receives it. For
- * example, {@code then} does so by design, and {@code timeout} does so in a race. So {@code usingWhen} puts this
- * tracker into the Reactor context, and the library adds each lock to the tracker before emitting the lock. Discarded
- * locks are thus released too.
+ * example, {@code then} does so by design, and {@code timeout} does so in a race. So {@code usingWhen} puts an instance
+ * of this class, the tracker, into the Reactor context. The library adds each lock to the tracker before emitting the
+ * lock. Discarded locks are thus released too.
  *
  * <p><b>Late locks.</b> A {@code Mono} with parallel branches can acquire another lock after it has emitted its result.
  * <ul>
@@ -37,14 +37,13 @@ import reactor.util.context.ContextView;
  * </ul>
  *
  * <p><b>Self-deadlock.</b> The {@code Mono} may acquire a lock, fail in a later step, and retry. The retry then waits
- * for the lock from the first try, which is still being renewed. Endless retries would keep every process from getting
- * the key. The tracker cannot just release that lock, because a parallel branch may still need it. Instead:
+ * for the lock from the first try, which is still held and renewed. That wait times out, and the {@code Mono} retries
+ * again. Such a loop could keep the key locked forever. The tracker cannot release the lock at once, because a parallel
+ * branch may still need it. Instead, the tracker ends the loop in two steps:
  * <ol>
  * <li>When the held lock first blocks a retry, the tracker logs a warning and starts a grace period. The length of that
  *     period is the lock's {@code expiry} option.
- * <li>During the grace period, the tracker lets further retries wait for the lock.
- * <li>After the grace period, the next new retry that finds the lock busy makes {@code usingWhen} release its locks and
- *     fail. A retry that was already waiting does not cause this failure, because one long wait may be intentional.
+ * <li>If a retry starts to wait for the lock after the grace period, {@code usingWhen} releases its locks and fails.
  * </ol>
  *
  * <p>This object's monitor guards the recorded locks. No application code runs under it.
@@ -100,8 +99,9 @@ public final class UsingWhenLocksToRelease {
     }
 
     /**
-     * Returns the tracker of the {@code RedisLock.usingWhen} that will release a lock acquired with this Reactor
-     * context. Returns {@code null} if the lock's subscriber must release the lock itself.
+     * Returns the list of locks that the surrounding {@code RedisLock.usingWhen} releases when it ends. A lock acquired
+     * with the given Reactor context belongs on that list. Returns {@code null} if the lock's subscriber must release
+     * the lock itself.
      */
     public static @Nullable UsingWhenLocksToRelease findResponsibleForRelease(ContextView context) {
         UsingWhenLocksToRelease enclosing = findEnclosing(context);
@@ -139,10 +139,10 @@ public final class UsingWhenLocksToRelease {
      * Registers a cleanup action that runs after this {@code RedisLock.usingWhen} has released its locks. If
      * {@code usingWhen} has already ended, the action runs at once.
      *
-     * <p>A wrapper around a lock, such as one that records metrics, normally cleans up in its own {@code release}
-     * method. But the wrapper may never reach {@code usingWhen}: for example, a {@code timeout} operator drops a value
-     * that arrives too late. {@code usingWhen} still releases the lock inside, which the library has recorded
-     * separately. That release bypasses the wrapper, so the wrapper registers its cleanup here too.
+     * <p>This method is for wrappers around a lock, such as one that records metrics. The {@code Mono} that acquires
+     * the lock emits the wrapper, but an operator such as {@code timeout} may drop that value. {@code usingWhen} then
+     * releases the underlying lock directly, and never calls the wrapper's {@code release} method. Without a registered
+     * action, the wrapper would never clean up.
      */
     public void disposeAfterRelease(Disposable disposable) {
         synchronized (this) {
@@ -156,15 +156,16 @@ public final class UsingWhenLocksToRelease {
     }
 
     /**
-     * Aborts every {@code RedisLock.usingWhen} that is waiting for a lock call which shutdown has rejected. The first
-     * argument of {@code usingWhen} is a {@code Mono} that may acquire several locks in a row. This method cancels that
-     * {@code Mono} and releases the locks that it has acquired so far.
+     * Stops every surrounding {@code RedisLock.usingWhen} that is still acquiring its locks, and releases the locks
+     * acquired so far.
      *
-     * <p>This is needed inside {@code whileLeader}. There, the rejected call fails only when the leadership ends,
-     * because an immediate error would cancel everything else that the leader is running. Without this method,
-     * {@code usingWhen} would keep its locks until then, and hold up the shutdown.
+     * <p>The library calls this method when a shutdown rejects a lock call inside {@code whileLeader}, which runs work
+     * while this process is the elected leader. The library delays that call's error until the leadership ends, so that
+     * the error does not cancel the leader's other work. A {@code usingWhen} that waited for the error would keep its
+     * locks meanwhile, and hold up the shutdown.
      *
-     * @param rejection signals the delayed error, with which each {@code usingWhen} then fails
+     * @param rejection signals the delayed error. Each {@code usingWhen} releases its locks now, but fails only when
+     *     this error arrives.
      * @return {@code rejection}, unchanged
      */
     public static <T> Mono<T> abortEnclosingAcquisitions(ContextView jobContext, Mono<T> rejection) {
@@ -213,10 +214,11 @@ public final class UsingWhenLocksToRelease {
 
     private void warnOrAbortOnSelfDeadlock(TrackedLock blocking, String key, boolean isFirstBusy, long nowNanos) {
         Duration blockingTime = measureSelfDeadlockDuration(blocking, nowNanos);
-        // A request is waiting for a lock that its own usingWhen holds, and retries could keep this deadlock going
-        // forever. So make usingWhen release its locks and fail if both of these are true:
-        // - The deadlock has lasted for at least the held lock's configured expiry.
-        // - The request has only just begun to wait, as a retry does. One long wait may be intentional.
+        // A request has found a lock busy that its own usingWhen holds. A single such request may be harmless, because
+        // a parallel branch of the application's Mono may yet release the lock. But a retry loop makes one request
+        // after another, and could keep the key locked forever. So assume such a loop if a new request starts to wait
+        // long after the first request was blocked. "Long" means at least the lock's configured expiry. In that case,
+        // make usingWhen release its locks and fail.
         if (isFirstBusy && blockingTime.compareTo(blocking.grant.options().expiry()) >= 0) {
             abortAcquisition.accept(Mono.error(() ->
                     new IllegalStateException("RedisLock.usingWhen has given up and released "
@@ -306,20 +308,19 @@ public final class UsingWhenLocksToRelease {
         if (others.isEmpty() && toDispose.isEmpty()) {
             return firstRelease;
         }
-        // A WorkEnd entry in the Reactor context lets a release pass its lock directly to a waiting call in this
-        // process. The release first lets the current thread finish its task, because a doFinally of the application
-        // may still run there. The releases in otherReleases may start on a different thread, and would then wait for
-        // the wrong thread. So remove the entry, or the next holder could start while that doFinally is still running.
+        // Release the remaining locks through Redis, instead of handing them directly to waiting calls in this process.
+        // Removing WorkEnd from the Reactor context turns that handoff off. A handoff is safe only if it starts on the
+        // thread where the application's work ended, because a doFinally of the work may still be running there. These
+        // releases may start on another thread, so a handoff could let the next holder run alongside that doFinally.
         Mono<Boolean> otherReleases = CompositeLock.runOnAllParts(others, RedisLock::release)
                 .contextWrite(context -> context.delete(WorkEnd.class));
         Mono<Signal<Boolean>> outcome = firstRelease.materialize().cache();
-        // The application's Mono may have acquired several locks and given usingWhen one wrapper around them. The
-        // wrapper's release() starts first, and may have a last task to do under the locks before it releases any.
-        // There are two cases:
-        // - No lock has been released yet. That task may still be running, so wait for release() to end before
-        //   releasing the remaining locks.
-        // - A lock has been released, so that task is over. Release the remaining locks at once, or they could expire
-        //   during a needless wait and be reported as lost.
+        // The application may have given usingWhen its own wrapper around several locks. The wrapper's release() may
+        // still need those locks at first, for example to save data. So usingWhen calls that release(), and right after
+        // the call checks whether any lock has been released yet:
+        // - If none has, the wrapper may still need the locks. Wait for release() to finish, then release the rest.
+        // - If one has, the wrapper is done with the locks. Release the rest at once, or they could expire during a
+        //   needless wait and be reported as lost.
         Mono<Boolean> orderedOtherReleases =
                 Mono.defer(() -> held.stream().anyMatch(UndecoratedGrantedLock::isReleasedByHolder) ? otherReleases
                         : outcome.then(otherReleases));

@@ -90,7 +90,9 @@ public final class WaitBudget {
                 ENDLESS_DURATION));
     }
 
-    /** Returns a copy of the options with which a call waits for the lock until the call is cancelled. */
+    /**
+     * Copies the options and removes their limits on waiting, so that a call waits for the lock until it is cancelled.
+     */
     public static LockOptions withEndlessWait(LockOptions options) {
         return options.waitAtMost(ENDLESS_DURATION).retry(Long.MAX_VALUE, options.retryDelay());
     }

@@ -87,8 +87,9 @@ final class FlightCaller<T> {
      */
     void startWaitTimer(Disposable admissionSlot, Consumer<Duration> onTimeout) {
         Duration wait = WaitBudget.totalWait(loader.options());
-        // Disposing of admissionSlot stops this caller from counting toward the limit on unfinished calls. If the wait
-        // has already ended, the composite waitResources is disposed, so add() disposes of the slot at once.
+        // This caller counts toward the limit on unfinished calls until admissionSlot is disposed of. Add the slot to
+        // waitResources, whose contents are disposed of when the wait ends. If the wait is already over, add() disposes
+        // of the slot immediately, so the slot cannot leak.
         waitResources.add(admissionSlot);
         waitResources.add(flightRegistry.time.schedule(() -> onTimeout.accept(wait), wait));
     }
@@ -105,10 +106,9 @@ final class FlightCaller<T> {
      */
     void finishWith(Mono<T> outcome) {
         waitResources.dispose();
-        // Always pass the result to the subscriber on another thread. For other calls, the library leaves the event
-        // loop only if application code has already used too much of the loop's time. Here, many subscribers get one
-        // result, and the library would not repeat that check before each subscriber. Together they could stall the
-        // loop.
+        // Many callers of singleFlight can be waiting for one result, and that result may arrive on an event loop.
+        // Deliver it to each caller on another thread. Otherwise all their subscribers would run on the event loop, one
+        // after another, and together could stall it.
         flightRegistry.signals.deliverOnOtherThread(() -> sink.success(outcome));
     }
 }
