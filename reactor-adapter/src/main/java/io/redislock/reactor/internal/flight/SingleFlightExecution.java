@@ -24,19 +24,23 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 
 /**
- * One load of a value for {@code singleFlight}, called a flight. All callers of this locks instance that found no value
- * for the key share it. The flight has its own subscription, so one caller's cancellation or failure does not affect
- * the others.
+ * One load of a missing value for {@code singleFlight}, called a flight. Within one {@code ReactiveRedisLocks},
+ * concurrent callers that need the same key share one flight. The flight has its own subscription, so one caller's
+ * cancellation or failure does not affect the others.
  *
  * <p>The flight takes the lock, looks the value up again, and computes it if it is still missing. It then releases the
  * lock and gives all callers the result. New callers can join until the result is known. If all callers leave before
  * the computation has begun, the flight is cancelled.
  *
- * <p>The first caller waits as in an ordinary {@code withLock}: its options limit only the wait for the lock, and one
- * attempt is always made. Each later caller has its own timer instead. If the first caller's wait runs out, the flight
- * requests the lock again for the remaining callers.
+ * <p>Each caller's options set a maximum wait, which applies as follows:
+ * <ul>
+ *   <li>For the first caller, the maximum covers only the wait for the lock, as in {@code withLock}. The flight always
+ *       makes at least one attempt. If this wait runs out, the flight requests the lock again for the remaining
+ *       callers.
+ *   <li>For a later caller, the maximum covers the whole wait for the result, including the computation.
+ * </ul>
  *
- * <p>This object's monitor guards the set of callers. No application code runs under it.
+ * <p>This object's monitor guards the set of callers. No application code runs under that monitor.
  */
 final class SingleFlightExecution<T> {
 
@@ -136,13 +140,13 @@ final class SingleFlightExecution<T> {
     }
 
     /**
-     * Handles a failure of the {@code withLock} that all callers of a {@code singleFlight} share. Normally, all callers
-     * fail.
+     * Handles a failure of the one {@code withLock} that loads a value for several {@code singleFlight} callers.
+     * Normally, all those callers fail.
      *
-     * <p>The exception is a {@code LockUnavailableException} before the lock was acquired. During shutdown or overload,
-     * the library favors requests from code that already holds another lock, so that this code can finish. If the
-     * failed request did not have that advantage, this method repeats it for the callers that hold another lock. Only
-     * the other callers fail.
+     * <p>A caller that already holds another lock may get a second chance. During shutdown or overload, the library
+     * rejects ordinary lock requests, but may still accept requests from lock holders, so that they can finish. So if
+     * an ordinary request fails to acquire the lock with a {@code LockUnavailableException}, this method repeats it for
+     * the lock holders. The remaining callers fail.
      *
      * @param nested whether the failed request was already made for a caller that holds another lock. If so, the
      *     request is not repeated.
@@ -204,18 +208,18 @@ final class SingleFlightExecution<T> {
             }
             closeToNewCallers();
         }
-        // The last caller has left before the computation began, so cancel the acquisition or lookup. Cancelling runs
-        // the application's cancel handlers, which must stay off the library's timer thread. After a caller's timeout,
-        // this method runs on that thread, so the cancellation then moves to another thread.
+        // No caller wants the value any more, and its computation has not begun, so cancel the load. Cancelling runs
+        // the application's cancel handlers, which may be slow. If the current thread is the library's timer thread,
+        // cancel on another thread, so that those handlers cannot delay other timeouts.
         flightRegistry.signals.runOffTimerThread(subscriptions::dispose);
         return true;
     }
 
     private void failAllCallers(Throwable failure) {
         RedisLock held = lock;
-        // If the error came after the lock was acquired and no caller is left to receive it, log it so that it is not
-        // missed. Do not log it for a method that Spring caches. There, the error may only report that the lock was
-        // lost, which is harmless: the method itself keeps running without the lock.
+        // If the load fails after acquiring its lock and all callers have left, log the error, which would otherwise go
+        // unnoticed. Skip the log when the load is for a Spring cache. Such a load carries on even after losing its
+        // lock, so a logged "lock lost" error would be a false alarm.
         if (!finishAllCallers(errorPerCaller(failure)) && held != null
                 && !ExpectedLockDeletionMarker.isMarked(firstCaller.context())) {
             GuardedWork.logUnawaited(held, failure);
@@ -231,18 +235,18 @@ final class SingleFlightExecution<T> {
      * passing it to {@code onError}.
      */
     private Function<FlightCaller<T>, Mono<T>> errorPerCaller(Throwable failure) {
-        // Copy the error before any caller gets the original. When an exception passes through a caller's outer
-        // withLock, the library permanently marks that exception object as thrown by the code under the lock. Fallbacks
-        // for an unavailable lock ignore marked exceptions. If the other callers got the marked object, their fallbacks
-        // would not run.
+        // Copy the error now, before the first caller gets the original. That caller may be running inside an outer
+        // withLock, which would mark the exception object as "thrown by application code". The other callers would then
+        // get that marked exception too. They would fail with it, even if they have a fallback for an unavailable lock,
+        // because such fallbacks skip marked exceptions.
         Throwable template = FlightErrorCopier.copyForOtherCaller(failure);
         return caller -> Mono.<T>error(() -> caller == firstCaller ? failure
                 : FlightErrorCopier.copyForOtherCaller(template)).hide();
     }
 
     /**
-     * Stops new callers from joining this shared computation, and gives each caller that still waits its outcome.
-     * Returns whether there was any such caller.
+     * Delivers a result or error to every caller that is waiting for this shared computation, and stops new callers
+     * from joining. Returns whether any caller was waiting.
      */
     private boolean finishAllCallers(Function<FlightCaller<T>, Mono<T>> outcome) {
         List<FlightCaller<T>> all;

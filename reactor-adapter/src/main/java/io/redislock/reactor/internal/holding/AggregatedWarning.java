@@ -69,9 +69,9 @@ final class AggregatedWarning {
     synchronized void logSummaryAndStopTimer() {
         timer.dispose();
         logSummary();
-        // Let one more warning through after closing. As usual, that warning starts a quiet period in which repeats are
-        // logged only at debug level. The timer would normally end the quiet period, but the timer is now stopped, so
-        // the period lasts forever.
+        // The library is shutting down, but this warning can still occur afterwards. Reset the flag, so that the next
+        // occurrence is logged as a warning. Otherwise it could appear only at debug level, because no more summaries
+        // will be logged. Any occurrences after that first one are logged only at debug level.
         aggregating = false;
     }
 }

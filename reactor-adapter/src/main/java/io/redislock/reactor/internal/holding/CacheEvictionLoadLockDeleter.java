@@ -46,9 +46,11 @@ final class CacheEvictionLoadLockDeleter {
      */
     private static final int MAX_WAITING_PER_SERVER = 50_000;
     /**
-     * How long to wait for Redis to delete the lock under which an evicted cache entry is being loaded. The timeout is
-     * deliberately long, because even a late deletion stops that load from caching a stale value. Waiting longer would
-     * not help: by default, a load may hold its lock for only one minute.
+     * How long to wait for Redis to delete the lock of an evicted cache entry.
+     *
+     * <p>A process that is loading the entry holds this lock. If that process finds the lock deleted, it does not cache
+     * its stale value. Even a late deletion is therefore useful while the load holds the lock, which by default is one
+     * minute at most.
      */
     private static final Duration DELETION_TIMEOUT = Duration.ofMinutes(1);
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");

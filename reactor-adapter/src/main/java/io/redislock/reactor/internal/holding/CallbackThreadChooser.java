@@ -35,11 +35,11 @@ public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler schedul
         OutageReporter outages, ShutdownPhaseTracker shutdown, AdmissionControl admission) {
 
     /**
-     * Publishes the result of a release on the configured scheduler, if there is one. Emits false if the scheduler
+     * Publishes the result of a lock release on the configured scheduler, if there is one. Emits false if the scheduler
      * rejects the task.
      *
-     * <p>{@link #publishOnScheduler} also switches threads when a result arrives on a timer thread or a busy event
-     * loop. This method need not, because the code that releases the lock has already made that switch.
+     * <p>Without a scheduler, this method does not switch threads. No switch is needed, because the code that releases
+     * the lock has already moved the result off any timer thread or busy event loop.
      */
     public Mono<Boolean> publishReleaseOnScheduler(Mono<Boolean> outcome) {
         Mono<Boolean> published = ThreadLocalRestoringSubscriber.publishInCallerContext(scheduler, outcome);

@@ -124,11 +124,11 @@ final class FailoverReleaseReplay {
     }
 
     /**
-     * Reads who holds the key in Redis. If a holder that has already released the key is still there, a failover has
-     * undone that release, and this method sends it again.
+     * Repeats those of the given lock releases that a failover has undone. This method reads the key's current holders
+     * from Redis, and resends the release of any former holder that is still listed.
      *
-     * @return a {@code Mono} that emits true normally, and false if a read-only server reported none of these holders.
-     *     False means that the check is inconclusive, because the primary may still have such a holder.
+     * @return a {@code Mono} that emits whether the check was conclusive. It emits false if a read-only replica
+     *     answered and listed no former holder, because the primary might still list one.
      */
     private Mono<Boolean> repeatUndoneReleases(LockKey key, List<Entry> releases) {
         return readCurrentOwners(key, releases)
@@ -166,9 +166,9 @@ final class FailoverReleaseReplay {
     }
 
     /**
-     * The recent releases of one server, and the background task that repeats those that a failover has undone. The
-     * task sends each command to the key's current server, which may be a different one after a failover. This object
-     * is discarded when it has no releases left.
+     * Remembers the lock releases that were recently sent to one server, and sends a release again if a failover has
+     * undone it. The repeat runs in the background, and goes to whichever server has the key by then. This object is
+     * discarded once it remembers no releases.
      */
     private final class ServerReplay {
 

@@ -155,9 +155,11 @@ public abstract class HeldLeaseState {
     }
 
     /**
-     * Returns whether the lease was revoked. Unlike {@link #isRevoked}, this method is synchronized, so it cannot miss
-     * a {@link #tryMarkRevoked} that is in progress. Otherwise a revoked lease could also be reported as released or
-     * lost.
+     * Returns whether {@code revoke} has taken this lock from its holder, first waiting for any revocation in progress.
+     *
+     * <p>A revocation tells the holder and the listeners that the lock is lost. Code that handles a release or loss
+     * calls this method to avoid reporting the lock's end a second time. The unsynchronized {@link #isRevoked} could
+     * miss a concurrent revocation.
      */
     synchronized boolean wasRevokedWhileHeld() {
         return revoked;

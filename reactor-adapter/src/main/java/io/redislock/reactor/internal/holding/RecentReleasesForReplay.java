@@ -75,9 +75,10 @@ final class RecentReleasesForReplay {
          */
         private long obsoleteAtNanos;
         /**
-         * When this release was recorded, in nanoseconds. Each release has a higher value than the one before. A gap
-         * between two releases counts as one second at most, so that a long Redis outage does not make the recorded
-         * releases too old to keep. Guarded by the monitor of the enclosing {@link RecentReleasesForReplay}.
+         * The time of this lock release on an artificial clock, in nanoseconds. The enclosing list uses this time to
+         * order its releases and to drop old ones. The clock advances only when a release is recorded, and by one
+         * second at most, so releases barely age during a Redis outage. Guarded by the monitor of the enclosing
+         * {@link RecentReleasesForReplay}.
          */
         private long position;
         /**
@@ -195,10 +196,11 @@ final class RecentReleasesForReplay {
     }
 
     private boolean mustDrop(Entry oldest, long now) {
-        // After a reconnect, the library reads each recently released key, to see whether a failover has undone the
-        // release. A release that still awaits this read may exceed the usual age and size limits, unless the server
-        // has a request quota. On such a server the library slows its reads, so unread keys would pile up. When the
-        // library later returned to full speed, reading that pile would use up the quota that the application needs.
+        // This list remembers lock releases, so that the library can check after a reconnect whether a failover has
+        // undone them. Keep an unchecked release even when the list is over its usual age or size limit. Make an
+        // exception for a rate-limited server. The library slows its checks there for a while, so unchecked releases
+        // would pile up. When that slowdown ended, checking the whole pile would use up the application's request
+        // quota.
         if (oldest.dueForCheck && !oldest.isObsolete(now) && !rateLimited.getAsBoolean()) {
             // A failover may have undone this release, and the library has yet to check that in Redis. So keep the
             // record of the release, unless the records exceed their size limit. In that case, make room for newer
@@ -263,8 +265,9 @@ final class RecentReleasesForReplay {
         }
         affected.forEach(entry -> entry.dueForCheck = true);
         passNumber++;
-        // Releases are checked newest first, so go back to the newest. Unchecked releases from an earlier reconnect
-        // keep their flag, and are checked too.
+        // After a reconnect, the library scans the recorded lock releases from newest to oldest, to find those that a
+        // failover has undone. Restart that scan at the newest release. The new scan also covers any releases that an
+        // earlier scan has left unchecked.
         cursor = CURSOR_START;
         return true;
     }
@@ -298,13 +301,14 @@ final class RecentReleasesForReplay {
     }
 
     /**
-     * Marks the recent releases of one key as checked. A check reads the key in Redis, and resends any release that a
-     * failover has undone. This method is called only if none of those commands failed.
+     * Records that the library has checked whether a failover has undone the recent releases of one lock key. This
+     * method is called only after the key was read and any undone releases were resent successfully.
      *
      * @param round the batch of keys that included this key
      * @param releases the key's releases that were checked
-     * @param onPrimary false if a read-only server answered the read. Such an answer is inconclusive, so it does not
-     *     shorten the time for which the releases are remembered.
+     * @param onPrimary whether the check was conclusive. If true, the releases are forgotten within 15 seconds. If
+     *     false, a read-only replica answered and the primary may still have the lock, so the releases are kept as long
+     *     as originally planned.
      */
     synchronized void onReleasesChecked(KeyBatchToCheck round, List<Entry> releases, boolean onPrimary) {
         long endOfWindow = clock.nanoTime() + RETENTION_NANOS;

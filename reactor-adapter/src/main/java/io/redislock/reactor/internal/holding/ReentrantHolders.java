@@ -20,11 +20,13 @@ import reactor.util.context.ContextView;
  * Tracks the <i>holders</i> of one lease: the call that acquired it, and the reentrant calls that share it. A holder is
  * <i>open</i> until it ends, and the last holder to end releases the key.
  *
- * <p>An outer call does not wait for its reentrant calls to end. Waiting would delay its result, and would deadlock if
- * that result is a reentrant {@code RedisLock} that the application has yet to release.
+ * <p>An outer call emits its result without waiting for its reentrant calls to end. Waiting would delay the result, and
+ * could even deadlock. For example, a {@code withLock} may acquire the same lock again and return that
+ * {@code RedisLock} as its result. The {@code withLock} would wait for the application to release that lock, while the
+ * application would still be waiting to receive it.
  *
- * <p>This object also makes the shutdown of the {@code ReactiveRedisLocks} wait. The wait ends when the lease is
- * released, or when the lease is lost and the work under it has stopped.
+ * <p>This object also delays the shutdown of the {@code ReactiveRedisLocks}. Shutdown waits until the lease is
+ * released, or until the lease is lost and the work under it has stopped.
  *
  * <p>No application code runs under this object's monitor.
  */
@@ -45,9 +47,12 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     private final ShutdownPhaseTracker shutdown;
     private final Holder firstHolder = new Holder();
     /**
-     * The reentrant calls that share the lease with the call that acquired it. The set is {@code null} until the first
-     * such call, because most leases have none. A call is removed when it ends. A call whose lock was revoked stays in
-     * the set, because the release must later check whether that call's work has stopped.
+     * The reentrant calls that share this lock, or {@code null} until the first such call, because most locks have
+     * none.
+     *
+     * <p>A call is removed when it ends, unless {@code revoke} has cancelled it. A cancelled call's code may keep
+     * running, so the release looks here to see whether that code has stopped. Deleting the key earlier would let a new
+     * holder run alongside that code.
      */
     private @Nullable Set<Holder> joinedHolders;
     private ShutdownPhaseTracker.@Nullable PendingOperation drainBlocker;
@@ -259,10 +264,10 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
                 return hasOpenHolderMatching(other -> other != this) ? HolderExitStatus.LEFT_WHILE_HELD
                         : HolderExitStatus.LEFT_LAST;
             }
-            // Several reentrant calls share this lock, and normally the last one to end releases it. But the lock has
-            // been lost, and an application may never release a lost lock that it got from acquire(). So leave the
-            // release only to a call that will make it automatically, such as a withLock whose code is still running.
-            // If there is no such call, this call releases the lock.
+            // The lock has been lost while several reentrant calls share it. Normally the last call to end releases the
+            // lock. But a call to acquire() ends only when the application releases it, and the application might not
+            // bother after a loss. So count only the calls that end by themselves, such as a withLock whose code is
+            // still running. If no other such call is left, this call releases the lock.
             return hasOpenHolderMatching(other -> other != this && other.hasRunningWork())
                     ? HolderExitStatus.LEFT_AFTER_LOSS
                     : HolderExitStatus.LEFT_LAST;
@@ -273,12 +278,11 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         }
 
         /**
-         * Makes shutdown wait for the given release, if the lock was taken inside the code that {@code whileLeader}
-         * runs.
+         * Keeps shutdown from cancelling a {@code whileLeader} task until the given release has ended. This applies
+         * only to locks that were taken inside such a task.
          *
-         * <p>A leader's code never ends by itself, so shutdown cancels it instead of waiting for it. A {@code withLock}
-         * inside that code emits its result only after releasing its lock. If shutdown cancelled the leader during that
-         * release, the result of the finished {@code withLock} would never be delivered.
+         * <p>A {@code withLock} inside the task emits its result only after releasing its lock. If shutdown cancelled
+         * the task during that release, the result of the finished work would be lost.
          */
         public <T> Mono<T> delayDrainIfLeaderJob(Mono<T> release) {
             return !leaderJob ? release : Mono.defer(() -> {

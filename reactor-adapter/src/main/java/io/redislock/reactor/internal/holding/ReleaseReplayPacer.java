@@ -5,14 +5,14 @@ import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 
 /**
- * Limits how fast a {@link FailoverReleaseReplay} reads keys. That class rereads recently released keys, in case a
+ * Limits how fast a {@link FailoverReleaseReplay} reads keys. That class rereads recently released lock keys, in case a
  * failover has undone their release. It does so after every reconnect, because a failover can look like an ordinary
  * reconnect. The normal pace is sixteen keys every 10 ms, with a pause of one second after a failure.
  *
- * <p>On a server with a low rate limit, that pace would leave no quota for the application. Rate limit errors have no
- * standard text, so the library cannot recognize them. An unrecognized error alone is not enough, because it may also
- * come from a server that is not ready yet. Such a server fails from the first read, whereas a rate-limited server
- * answers some reads first.
+ * <p>On a server with a low rate limit, that pace would leave no quota for the application, so the reads must slow
+ * down. Rate limit errors have no standard text, so this class has to infer the limit from when unrecognized errors
+ * occur. A server that is still starting may return such errors from the very first read. A rate-limited server answers
+ * some reads first, and returns errors only when the quota is used up.
  *
  * <p>This class therefore watches for a <i>cut-off</i>: successful reads followed by an unrecognized error.
  * <ol>
@@ -40,11 +40,11 @@ final class ReleaseReplayPacer {
      */
     private long lastCutOffNanos;
     /**
-     * Whether a read of a recently released key has succeeded since the last reconnect or suspected rate limit error.
+     * Whether Redis has answered a read successfully since this flag was last cleared.
      *
-     * <p>This class slows its reads if Redis has a rate limit, but a server that is still starting also replies with
-     * errors. Such a server fails from the very first read. So an error suggests a rate limit only while this flag is
-     * set. Guarded by this object's monitor.
+     * <p>This class takes an unrecognized error reply as a sign of a rate limit, but only if a successful read came
+     * first. Otherwise it could mistake a server that is still starting, and fails every read, for a rate-limited one.
+     * Each reconnect and each sign of a rate limit clears the flag. Guarded by this object's monitor.
      */
     private boolean anyKeyChecked;
     /**
@@ -101,8 +101,9 @@ final class ReleaseReplayPacer {
      */
     synchronized void recordFailedKeyRead(Throwable failure) {
         roundFailed = true;
-        // Detect an error reply that the library does not recognize, because it may come from a rate limit in Redis.
-        // StoreFailure reports an unknown outcome for such errors and for timeouts, so exclude the timeouts.
+        // Record whether Redis sent an error reply that the library does not recognize, because such a reply may
+        // indicate a rate limit. After an unrecognized error, the library cannot tell whether the command ran, so
+        // outcomeUnknown() is true. That method is true after a timeout as well, so rule out timeouts.
         unfamiliarError |= failure instanceof StoreFailure reply && !reply.isTimeout() && reply.outcomeUnknown();
     }
 
