@@ -19,8 +19,11 @@ import java.util.function.Function;
 final class GaugeValues {
 
     /**
-     * The instance for each registry. This map keeps the instances alive, because gauges refer to them only weakly. An
-     * instance must not refer strongly to its registry, or the weak entry would never be removed.
+     * The {@code GaugeValues} of each registry. Micrometer's gauges refer to their values only weakly, so this map
+     * keeps the values from being garbage collected.
+     *
+     * <p>The map's keys are weak, so that an unused registry can be collected. A {@code GaugeValues} must therefore
+     * never refer strongly to its registry, or the registry would stay in memory forever.
      */
     private static final Map<MeterRegistry, GaugeValues> BY_REGISTRY = new WeakHashMap<>();
 

@@ -16,9 +16,12 @@ import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactor
 import org.springframework.util.ClassUtils;
 
 /**
- * Finds the bean that is annotated with {@link RedisLockConnectionFactory}. Beans of every type are searched, so that
- * an annotation on the wrong bean fails the startup. If it were overlooked, the locks would silently stay on the Redis
- * that the annotation was meant to move them away from.
+ * Finds the bean that is annotated with {@link RedisLockConnectionFactory}. An application uses this annotation to give
+ * the locks a Redis of their own.
+ *
+ * <p>The search covers beans of every type, so that annotating a bean of the wrong type fails the startup. A search
+ * among connection factories alone would miss that mistake, and the locks would silently use the application's default
+ * Redis.
  */
 final class QualifiedConnectionFactoryFinder {
 

@@ -32,8 +32,8 @@ public record EngineClockAndStatus(TimeSource time, LongSupplier spareCallCapaci
     }
 
     /**
-     * Returns default hooks for when the real lock implementation is missing, because it is mocked or has not been
-     * created yet.
+     * Creates an instance from just a clock and a shutdown check. Use it when the real lock implementation cannot
+     * supply these, because it is mocked or has not been created yet.
      *
      * @param time the clock and timers to use
      * @param closed tells whether to reject acquisitions because of a shutdown

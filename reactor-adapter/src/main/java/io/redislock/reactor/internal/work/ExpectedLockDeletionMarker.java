@@ -31,7 +31,9 @@ public final class ExpectedLockDeletionMarker {
     }
 
     public static boolean isAnyOwnerMarker(String value) {
-        // Compare by identity, so that an equal string from the application cannot delete the lock of another holder.
+        // Passing the constant ANY_OWNER to release(key, value) deletes the lock regardless of who holds it. Compare
+        // with == so that only the constant itself has this effect. With equals(), an application string that happens
+        // to have the same text would delete another holder's lock.
         return value == ANY_OWNER;
     }
 

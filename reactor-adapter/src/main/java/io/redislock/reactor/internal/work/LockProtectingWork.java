@@ -17,7 +17,10 @@ public interface LockProtectingWork {
     /** Returns the {@code RedisLock} that is passed to the work. */
     Object handle();
 
-    /** Returns the lock's key. If the guard stands for several locks and one was lost, returns the lost lock's key. */
+    /**
+     * Returns the lock's key. If this object represents a group of locks and one of them was lost, returns the key of
+     * the lost lock.
+     */
     String key();
 
     boolean isAcquired();

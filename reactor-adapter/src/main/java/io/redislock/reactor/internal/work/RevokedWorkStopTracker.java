@@ -7,17 +7,20 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Tracks whether the work (the application's code under a lock) has really stopped after the lock was revoked. To
- * revoke a lock is to cancel its work from outside, so that the key becomes free.
+ * revoke a lock is to take it from its holder on request.
  *
- * <p>Cancelled work can keep running for a while, for example to finish a slow database commit. Deleting the key during
- * that time would let the next holder run alongside the work. So the library deletes the key only if the work is known
- * to have stopped. That depends on which kind of code was running from the revocation until the cancel:
+ * <p>A revocation has two steps. First the library records which code the work is running. A moment later, it cancels
+ * the work.
+ *
+ * <p>Cancelled work can keep running for a while, for example to finish a slow database commit. Deleting the lock's
+ * Redis key during that time would let the next holder run alongside the work. So the library deletes the key only if
+ * the work is known to have stopped. There are two cases:
  * <ul>
- * <li>A blocking function, a coroutine or a transaction reports its end even after a cancel (see
- *     {@link ActivityAwaitedAfterCancel}). The library renews the key until that report arrives, and then deletes the
- *     key.
- * <li>An ordinary publisher reports nothing after a cancel, so the library cannot know when it has stopped. The library
- *     stops renewing the key and leaves it to expire.
+ * <li>The recorded code is a blocking function, a coroutine or a transaction, and is still running when the cancel
+ *     arrives. Such code reports its end even after a cancel (see {@link ActivityAwaitedAfterCancel}). The library
+ *     renews the key until that report arrives, and then deletes the key.
+ * <li>In any other case, the cancel may have reached an ordinary publisher, which reports nothing after a cancel. The
+ *     library cannot know when that publisher has stopped, so it stops renewing the key and leaves the key to expire.
  * </ul>
  * If the work holds several keys, these rules apply to all of them.
  *
@@ -64,13 +67,18 @@ public abstract class RevokedWorkStopTracker {
     }
 
     /**
-     * Returns whether revoking the lock is known to have stopped the Reactor pipeline that runs under that lock.
+     * Returns whether the library can be sure that revoking the lock stops the Reactor pipeline that runs under the
+     * lock.
      *
-     * <p>Revoking first records the running steps (blocking functions, coroutines and transactions), and cancels the
-     * pipeline a moment later. The result is true if a recorded step was still running at that cancel. If the recorded
-     * steps had all finished, the pipeline may have moved on to a step whose end the library cannot observe.
+     * <p>A revocation cancels the pipeline, but a cancelled step may keep running for a while. The library can see such
+     * a step end only if the step is a blocking function, a coroutine or a transaction. So the result is true if the
+     * cancel arrived during a step of these kinds. The cancel keeps later steps from starting, so the end of that step
+     * is the end of the whole pipeline.
      */
     public boolean wasStoppedByRevocation() {
+        // A revocation records the running steps first, and cancels the pipeline a moment later. In between, those
+        // steps may finish, and the pipeline may start a step whose end the library cannot see. So check that the
+        // cancel really reached one of the recorded steps.
         List<ActivityAwaitedAfterCancel> revoked = activitiesAtRevocation;
         return revoked != null && revoked.stream().anyMatch(ActivityAwaitedAfterCancel::wasToldToStop);
     }

@@ -6,8 +6,9 @@ import java.util.Optional;
 import reactor.core.publisher.Mono;
 
 /**
- * The {@link LockProtectingWork} for work under a single {@link RedisLock}. It uses only the public methods of the
- * handle, because the handle may be a decorator or a mock.
+ * Adapts a single {@link RedisLock} to {@link LockProtectingWork}, the interface through which the library checks and
+ * releases the lock of running application code. It calls only public methods, because the {@code RedisLock} may be a
+ * decorator or a mock.
  */
 public record SingleLockGuard(RedisLock handle) implements LockProtectingWork {
 

@@ -66,27 +66,31 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
     }
 
     /**
-     * Returns a {@code Mono} that creates a call for each subscriber, and delivers the call's signals with that
-     * subscriber's thread-local state.
+     * Works like {@code Mono.defer}, but also restores thread-locals such as the current trace. Each subscriber
+     * receives the result with the thread-locals that it had when it subscribed, even on another thread.
      *
-     * @param configured the application's scheduler for signals; {@code null} if there is none
-     * @param key the key to name in a warning about slow delivery; {@code null} if the call acquires no lock
-     * @param call creates the call, given the scheduler to signal on. That is {@code configured}, or a pool of spare
-     *     threads if {@code configured} could deadlock.
+     * @param configured the scheduler on which the application wants to receive results; {@code null} if there is none
+     * @param key the lock key to name in a warning if the result waits long for a thread; {@code null} if the operation
+     *     acquires no lock
+     * @param call creates the {@code Mono} of the operation for each subscriber. Its argument is the scheduler on which
+     *     that {@code Mono} must emit, or {@code null} if the application has chosen none.
      */
     public static <T> Mono<T> deferInCallerContext(@Nullable Scheduler configured, @Nullable String key,
             Function<@Nullable Scheduler, Mono<T>> call) {
         return new AssemblyHookApplyingMono<T>() {
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
-                // A tracing Java agent keeps the current trace in a thread-local. Save that trace now, so that it can
-                // be restored if the result arrives on another thread. Such agents install a Reactor hook that wraps
-                // every Mono, so an unwrapped Mono means that there is no agent and nothing to save. Micrometer is
-                // unaffected: it keeps its trace in the Reactor context.
+                // A tracing Java agent keeps the current trace in a thread-local. Save the trace now, so that it can be
+                // restored if the result arrives on another thread. Skip this if no agent is installed. An agent
+                // registers a Reactor hook that wraps every new Mono, so isWrappedByHook() is false only without an
+                // agent. Micrometer needs no such help, because it keeps its trace in the Reactor context.
                 CallerTracingContext trace = isWrappedByHook() ? CallerTracingContext.capture() : null;
                 ThreadLocalRestoringSubscriber<T> signals = new ThreadLocalRestoringSubscriber<>(actual, trace,
                         configured != null);
                 signals.subscribingThread = Thread.currentThread();
+                // The caller may be blocking a thread of the application's scheduler while it waits for the result.
+                // Delivering the result on the same scheduler could then deadlock, so a pool of spare threads is used
+                // in that case.
                 call.apply(configured == null ? null : signals.chooseDeadlockFreeDeliveryScheduler(configured, key))
                         .subscribe(signals);
                 signals.subscribingThread = null;

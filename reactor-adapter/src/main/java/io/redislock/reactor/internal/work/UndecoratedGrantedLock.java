@@ -30,12 +30,14 @@ public interface UndecoratedGrantedLock extends LockProtectingWork {
     boolean isReleasedByHolder();
 
     /**
-     * Records that the application has received this lock, or that its code is starting to run under the lock. From now
-     * on, a release respects the minimum hold time, {@link LockOptions#holdAtLeast}.
-     *
-     * <p>Hold time normally counts from the acquisition. If a call locks several keys, hold time counts from this
-     * moment instead. Otherwise the wait for the other keys would use up this lock's maximum hold time,
-     * {@code maxHold}.
+     * Records that the application has begun to use this lock, either by receiving it or by running code under it. This
+     * has two effects:
+     * <ul>
+     * <li>From now on, a release respects the minimum hold time, {@link LockOptions#holdAtLeast}.
+     * <li>If the lock is one of several that were requested together, its minimum and maximum hold times both count
+     *     from now. Counting from the acquisition, as for a single lock, would let the wait for the other locks use up
+     *     those times.
+     * </ul>
      */
     void onUsed();
 

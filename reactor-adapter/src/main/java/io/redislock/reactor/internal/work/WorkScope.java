@@ -43,13 +43,15 @@ import reactor.util.context.ContextView;
  *
  * <p><b>The order of calls.</b>
  * <ol>
- * <li>{@code withLock} creates the scope, and requests the lock in the Reactor context from
- *     {@link #contextForAcquisition}.
- * <li>The code that acquires the lock finds the scope in that context, and stores each acquired lock in the scope
- *     ({@link #addGrant}). The scope needs the library's original lock objects, but {@code withLock} may receive only
- *     the application's wrappers around them.
- * <li>{@code withLock} calls {@link #begin} and {@link #markLocksInUse}, and runs the work in the Reactor context from
- *     {@link #contextForWork}.
+ * <li>{@code withLock} creates the scope, and adds it to the Reactor context ({@link #contextForAcquisition}). It then
+ *     requests the lock with that context.
+ * <li>The code that acquires the lock finds the scope in the context, and stores each acquired lock in the scope
+ *     ({@link #addGrant}). The scope needs the library's original lock objects, and {@code withLock} cannot always
+ *     supply them. The application may decorate {@code ReactiveRedisLocks}, and its decorator may return wrapped locks
+ *     to {@code withLock}.
+ * <li>{@code withLock} raises the count to one ({@link #begin}), and tells the locks that the work is starting
+ *     ({@link #markLocksInUse}). It then runs the work, with the scope in the work's Reactor context
+ *     ({@link #contextForWork}).
  * <li>When the work's publisher ends or is cancelled, {@code withLock} lowers the count with
  *     {@link #exitAndReleaseIfLast}.
  * </ol>
@@ -438,9 +440,12 @@ public final class WorkScope extends RevokedWorkStopTracker {
     }
 
     /**
-     * Emits an exception whenever the lock of an outer call, in whose work this call is nested, is lost. The loss
-     * cancels the outer work, and that cancel normally stops the nested work too. Nested work with the option to finish
-     * on cancel ignores the cancel, so it learns of the loss from this {@code Flux} instead.
+     * Emits an exception whenever an outer lock is lost. An outer lock belongs to a call, such as {@code withLock},
+     * inside which this call is nested.
+     *
+     * <p>Losing an outer lock normally stops the nested code by cancelling it. But the option {@code finishOnCancel}
+     * lets code keep running to its end despite a cancel. Without this {@code Flux}, such code would run on, unaware
+     * that the outer lock is gone.
      */
     public Flux<LockLostException> enclosingLockLosses() {
         Flux<LockLostException> losses = Flux.empty();

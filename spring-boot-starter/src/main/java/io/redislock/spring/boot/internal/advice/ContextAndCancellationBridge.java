@@ -76,8 +76,10 @@ public final class ContextAndCancellationBridge {
             ContextAndCancellationBridge bridge = new ContextAndCancellationBridge(context);
             return Flux.defer(() -> rest.apply(repeatable.withContextAndCancellationBridge(bridge)))
                     .doOnTerminate(bridge::markEndedAndCancelMethod)
-                    // hide() keeps doOnTerminate from seeing a Reactor ConditionalSubscriber. With such a subscriber,
-                    // it would throw a fatal error, such as a LinkageError, instead of passing it to onError.
+                    // The intercepted method may fail with an error that Reactor considers fatal, such as a
+                    // LinkageError. If the subscriber of doOnTerminate is a ConditionalSubscriber, doOnTerminate
+                    // rethrows that error, and onError is never called. hide() puts a plain subscriber in between, so
+                    // that the error reaches onError.
                     .hide()
                     // Advice such as @Cacheable may not pass a cancellation on, so cancel the intercepted method
                     // directly. Unlike doOnCancel, doFinally lets the advice receive the cancellation before the method
@@ -111,8 +113,9 @@ public final class ContextAndCancellationBridge {
         return new Flux<>() {
             @Override
             public void subscribe(CoreSubscriber<? super Object> actual) {
-                // A cache may return this publisher to a later call, after the original call has ended. The method must
-                // then run under the later call's lock or transaction, so use that call's context and cancellation.
+                // A cache may store this publisher and return it to a later call, after the original call has ended.
+                // Subscribing again runs the application's reactive code again, now under the later call's lock or
+                // transaction. So use the later call's Reactor context and cancellation instead of the original call's.
                 ContextAndCancellationBridge laterBridge = ended
                         ? actual.currentContext().getOrDefault(ContextAndCancellationBridge.class, null) : null;
                 (laterBridge == null ? ContextAndCancellationBridge.this : laterBridge)

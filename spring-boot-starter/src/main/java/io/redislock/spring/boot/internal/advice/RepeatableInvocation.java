@@ -22,11 +22,11 @@ public final class RepeatableInvocation extends ReflectiveMethodInvocation {
     private @Nullable MethodInterceptor replacementJoinpoint;
     private @Nullable ContextAndCancellationBridge bridge;
     /**
-     * Whether the next {@link #proceed} advances this object itself along the advice chain.
+     * Whether this object is a new clone whose next {@link #proceed} must run the next advice directly.
      *
-     * <p>Normally {@code proceed} clones this invocation and advances only the clone, so that advice can proceed again
-     * from the same position. It sets this flag on the clone for that one step, or the clone would clone itself in
-     * turn.
+     * <p>Normally {@code proceed()} clones the invocation and calls {@code proceed()} on the clone. The original thus
+     * keeps its position in the advice chain, and can proceed again. Without this flag, the clone would also clone
+     * itself, and the recursion would never end.
      */
     private boolean advancing;
 

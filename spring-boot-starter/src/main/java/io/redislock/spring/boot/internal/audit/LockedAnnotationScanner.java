@@ -80,14 +80,17 @@ final class LockedAnnotationScanner {
     }
 
     /**
-     * Returns whether {@code applied}, the lock that is actually taken, satisfies every {@code @Locked} on the method,
-     * including those in composed annotations. It must have all their keys. It must also be exclusive, or of the kind
-     * that they ask for (read, or the same number of permits).
+     * Returns whether the annotation {@code applied} locks everything that the {@code @Locked} annotations on
+     * {@code method} require. A method can have several, for example through composed annotations, but only
+     * {@code applied} takes effect.
      *
-     * <p>The kind is not checked if {@code applied} is written directly on the method. This lets a developer override
-     * the kind of a composed annotation.
+     * <p>{@code applied} must list all keys of those annotations. Its lock must also be exclusive, or of the same kind
+     * as theirs (a read lock, or the same number of permits).
      */
     private static boolean coversAllLocksDeclaredOn(LockedAnnotationDeclaration applied, Method method) {
+        // A developer may write @Locked directly on the method to override the kind of lock (exclusive, read or
+        // permits) that a composed annotation declares. That difference is deliberate, so compare only the keys in this
+        // case.
         boolean direct = method.equals(applied.annotatedMethod()) && method.isAnnotationPresent(Locked.class);
         return findLockedAnnotations(method).stream().map(lock -> new LockedAnnotationDeclaration(method, method, lock))
                 .allMatch(requested -> applied.hasAllKeysOf(requested) && (direct || applied.isAsStrictAs(requested)));

@@ -7,9 +7,13 @@ import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 
 /**
- * The warning for a locked method that is also a listener of a message broker. A locked method returns a lazy result,
- * and a listener container either never subscribes to that result or does not wait for it before it delivers the next
- * message.
+ * The warning for a {@code @Locked} method that is also a listener of a message broker. Such a method returns a
+ * reactive type, such as {@code Mono}, which listener containers mishandle in one of two ways:
+ * <ul>
+ * <li>Some never subscribe to the result, so the method never runs.
+ * <li>Others deliver the next message without waiting for the result. The messages then compete for the lock, and may
+ *     fail because it is busy.
+ * </ul>
  *
  * @param suppressionName the value of {@code Locked.suppressWarnings} that suppresses the warning
  * @param annotations the class names of the listener annotations, as strings because the starter depends on no broker

@@ -153,9 +153,9 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
         } else if (opcode >= IRETURN && opcode <= RETURN || opcode == ATHROW) {
             reachable = false;
         } else {
-            // This visitor simulates the operand stack only to track which slots hold the Spring bean's "this"
-            // reference. The remaining opcodes, such as arithmetic, neither copy that reference nor overwrite it with a
-            // result. So it is enough to add or remove slots at the top of the stack.
+            // This visitor tracks only which slots of the operand stack hold the Spring bean's "this" reference. The
+            // remaining opcodes, such as arithmetic, may pop that reference, but never copy it or compute a result from
+            // it. So their results need no simulation, and it is enough to adjust the height of the stack.
             resizeStackBy(stackDelta(opcode));
         }
     }
