@@ -80,8 +80,14 @@ public final class AdmissionControl {
     }
 
     /**
-     * The category under which an unfinished call is counted. {@code OTHER_KEY}, {@code RUNNING_WORK} and {@code QUERY}
-     * are small reserves. They admit a few extra calls when the process is already overloaded.
+     * The category under which an unfinished call is counted. An overloaded process refuses most new calls, but three
+     * categories each have a small quota of extra calls:
+     * <ul>
+     * <li>{@code OTHER_KEY}: calls for a key with few waiters, while many calls are waiting for more popular keys.
+     * <li>{@code RUNNING_WORK}: calls from work that has already begun, such as code that holds one lock and needs
+     *     another.
+     * <li>{@code QUERY}: calls that only read, such as health checks.
+     * </ul>
      */
     public enum PendingCallCategory {
         FIRST_OF_KEY, BEHIND_ANOTHER, FLIGHT_JOINER, UNDELIVERED_RESULT,
@@ -133,12 +139,13 @@ public final class AdmissionControl {
     }
 
     /**
-     * Admits a call, and counts it against {@code maxPending}, the limit on unfinished calls. To stop counting the
-     * call, pass the result to {@link #releaseSlot}. Throws a {@link StoreFailure} if the process is overloaded or
-     * Redis is unreachable.
+     * Admits a call, and counts it against {@code maxPending}, the limit on unfinished calls. An overloaded process
+     * admits only a few extra calls: queries, calls from work that has already begun, and calls for keys with few
+     * waiters.
      *
-     * @param wanted the category under which the call is normally counted. A call that is admitted despite an overload
-     *     gets a different category.
+     * @param wanted the counter to which the call is added if there is no overload. Extra calls have separate counters.
+     * @return the counter to which the call was added. Pass it to {@link #releaseSlot} when the call has finished.
+     * @throws StoreFailure if the call is refused, because of an overload or because Redis is unreachable
      */
     public PendingCallCategory admit(LockKey key, LockOptions options, CallOrigin origin, int waitersForKey,
             PendingCallCategory wanted) {

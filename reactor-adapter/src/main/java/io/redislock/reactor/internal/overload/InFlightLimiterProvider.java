@@ -3,8 +3,9 @@ package io.redislock.reactor.internal.overload;
 import io.redislock.internal.protocol.LockKey;
 
 /**
- * Implemented by a {@code LockStore} whose servers can be overloaded. It limits the number of unanswered acquire
- * commands for each server. Other stores get every command immediately.
+ * Provides the limiters that protect a {@code LockStore}'s Redis servers from overload. A limiter holds acquire
+ * commands back while its server has too many unanswered commands. If a store does not implement this interface, its
+ * commands are never held back.
  */
 public interface InFlightLimiterProvider {
 

@@ -24,8 +24,10 @@ public abstract class QueuedCommand extends Deadline {
     /** The maximum time that the command may spend in the queue. Guarded by the limiter's monitor. */
     long maxWaitNanos;
     /**
-     * While this command is queued: the reading of the {@link ServerStallClock} when it entered the queue. Afterwards:
-     * how long the server was silent while the command was queued. Guarded by the limiter's monitor.
+     * Measures how long the server was silent, although replies were due, while this command was queued. The
+     * {@link ServerStallClock} keeps a running total of all such silence. While the command is queued, this field holds
+     * the total at the moment of queueing. Afterwards, it holds how much the total grew during the wait. Guarded by the
+     * limiter's monitor.
      */
     long stallNanos;
     /** The queue that holds the command, or {@code null} if it is not queued. Guarded by the limiter's monitor. */
@@ -40,8 +42,8 @@ public abstract class QueuedCommand extends Deadline {
     /**
      * Creates a command that may have to wait in a queue before it is sent to Redis.
      *
-     * @param timeout how long Redis may take to reply. Time in the queue uses up this timeout only while Redis answers
-     *     no commands at all.
+     * @param timeout how long Redis may take to reply, normally counted from when the command is sent. If Redis stops
+     *     answering altogether while the command is queued, the length of that silence is deducted.
      * @param maxWaitNanos how long the command may stay queued, even if Redis keeps answering other commands. A value
      *     below {@code timeout} is raised to {@code timeout}.
      */
@@ -123,10 +125,10 @@ public abstract class QueuedCommand extends Deadline {
         // moment.
         if (failure instanceof StoreFailure store && store.isTimeout() && store.outcomeUnknown()
                 && !store.isStranded()) {
-            // The command has timed out, and over() completes when its late reply is no longer awaited. The time until
-            // then normally serves as a sample of the server's latency. But if over() is already complete on
-            // subscription, no reply was awaited, so take no sample. This happens under Redlock when most servers are
-            // disconnected.
+            // The command has timed out, but its reply may still arrive. The Mono from store.over() completes when the
+            // wait for that reply ends, and the elapsed time is then recorded as the server's latency. If the Mono is
+            // complete from the start, there was no wait, so record no latency. This happens under Redlock when most
+            // servers are disconnected: the command never reached them, so they owe no reply.
             AtomicBoolean later = new AtomicBoolean();
             store.over().subscribe(null, null, () -> releaseInFlightSlot(later.get()));
             later.set(true);

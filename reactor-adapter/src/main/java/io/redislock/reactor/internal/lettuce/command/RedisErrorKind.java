@@ -7,12 +7,13 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
- * The kinds of Redis's error replies, which decide what happens to a command. {@link ErrorHint} reads the text
- * of an error too, to give advice, and {@link Redirection} reads it to find an address.
+ * Classifies Redis's error replies by their text. The kind of an error decides whether a command is resent or fails.
  *
- * <p>Add a pattern here only for an error that Redis returns instead of running the command, or before a script's first
- * write, because a recognized error is taken to mean that the command had no effect. The exception is
- * {@link #DENIED}, because an ACL can stop a script halfway.
+ * <p>The library assumes that a command had no effect if its error matches a pattern here. So add a pattern only for an
+ * error that Redis returns before the command or script has written anything.
+ *
+ * <p>ACL denials ({@link #DENIED}) are the only recognized errors that may follow a write, because an ACL can stop a
+ * script halfway. For a denial, the library checks how far the script got.
  */
 public enum RedisErrorKind {
 
@@ -53,8 +54,12 @@ public enum RedisErrorKind {
     TRY_AGAIN("^TRYAGAIN"),
     SLOT_NOT_SERVED("^CLUSTERDOWN"),
     /**
-     * The command failed a check before it wrote anything. Either Redis rejected it with NOAUTH or CROSSSLOT, or one of
-     * the library's scripts did, because of a problem with a fencing token or with the key of a fenced lock.
+     * The command failed a check before it wrote anything. The possible causes are:
+     * <ul>
+     * <li>Redis replied NOAUTH or CROSSSLOT.
+     * <li>A script found that the last fencing token stored in Redis is not a number, or is too large to increment.
+     * <li>A script that writes or deletes application data was given a lock's key by mistake.
+     * </ul>
      */
     PRECONDITION_FAILED("^(NOAUTH|CROSSSLOT) |^ERR (the last fencing token|this is the key of a fenced lock)"),
     /**

@@ -46,10 +46,15 @@ public final class RequestQueueLimiter {
 
     /**
      * Removes and returns the first unsent command, and reserves room for it in Lettuce's request queue. Returns
-     * {@code null} if there is no command or no room.
+     * {@code null} if there is no command or no room. A command may consist of several Redis commands, such as SET and
+     * PTTL, and needs one place for each.
      *
-     * <p>A command that has already completed does not wait for room. A command that is too large for the request queue
-     * waits only until that queue is empty, and Lettuce may then reject it.
+     * <p>Two kinds of command are returned even though they do not fit:
+     * <ul>
+     * <li>A command that was cancelled while it waited, for example by a timeout, is returned at once.
+     * <li>A command that needs more places than the whole queue offers is returned once the queue is empty. Lettuce may
+     *     then reject it.
+     * </ul>
      */
     private synchronized @Nullable StoreCommand<?> pollAndReserveCapacity() {
         StoreCommand<?> next = unsent.peek();

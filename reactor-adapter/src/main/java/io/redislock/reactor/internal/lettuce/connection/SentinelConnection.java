@@ -125,8 +125,9 @@ final class SentinelConnection implements RedisConnectionStateListener {
     }
 
     /**
-     * Fails with a timeout if the reply is late. {@code materialize()} turns an error into a value, so that Reactor
-     * discards a late error silently instead of logging it.
+     * Applies the timeout to a Sentinel query. The query itself may still fail after the timeout has fired, and Reactor
+     * would log that failure as a dropped error. {@code materialize()} prevents this by wrapping the failure in a
+     * value, which Reactor drops silently.
      */
     private <T> Mono<T> withTimeout(Mono<T> reply) {
         return reply.materialize()

@@ -61,9 +61,12 @@ final class SentinelEpochRanking {
         List<Mono<RedisURI>> replies = sentinels.stream()
                 .map(sentinel -> querySentinel(sentinel, timeout).onErrorComplete().cache())
                 .toList();
-        // Do not settle for the fastest reply, because that Sentinel may be out of date. Wait for a majority, or for
-        // the first Sentinel listed in the URI (skipping any whose query fails).
+        // The fastest Sentinel may have missed a failover, so collect more replies before sorting. Wait until a
+        // majority has replied, and then give the rest a short grace period.
         Mono<RedisURI> majority = Flux.merge(replies).skip(replies.size() / 2).next();
+        // A majority of the Sentinels may be slow or down. So also stop waiting for a majority once the first working
+        // Sentinel in the URI's list has replied. That Sentinel may be out of date, but Lettuce on its own would trust
+        // it too.
         Mono<RedisURI> firstListed = Flux.concat(replies).next();
         return Mono.firstWithSignal(majority, firstListed)
                 .then(MultiServerReplyCollector.collectWithGracePeriod(replies, GRACE_PERIOD,

@@ -10,7 +10,8 @@ import reactor.core.publisher.Mono;
  *
  * @param extraConnection opens a further connection to the primary
  * @param pubSubConnection opens a Pub/Sub connection to the primary
- * @param unusedKey a key that is never set, and that the ACL allows
+ * @param unusedKey a dummy key for testing that Pub/Sub works: the channels for test messages are named after it. The
+ *     ACL must allow the key, but the key is never set.
  */
 public record SingleServerConnections(PrimaryConnection server,
         Mono<StatefulRedisConnection<String, String>> extraConnection,

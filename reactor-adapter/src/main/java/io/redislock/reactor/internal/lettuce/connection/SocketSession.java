@@ -60,8 +60,9 @@ public final class SocketSession implements Answer.Origin {
     private final FailedFeatureRetryBackoff probePause = new FailedFeatureRetryBackoff(TimeSource.SYSTEM,
             Duration.ofSeconds(1));
     /**
-     * The scripts that the server is known to lack. A script is added when NOSCRIPT arrives for a call that has already
-     * timed out, and so cannot be repeated with EVAL. The next call for that script uses EVAL instead.
+     * The scripts whose next call must use EVAL, because the server does not have them. Normally a call sends EVALSHA,
+     * and retries with EVAL on NOSCRIPT. A call that has already timed out does not retry, so its script is recorded
+     * here. Otherwise a server that always replies late would never get the script.
      */
     private final Set<String> missingScripts = ConcurrentHashMap.newKeySet();
     private volatile @Nullable ConditionalDeleteCommand deleteCommand;
@@ -99,11 +100,13 @@ public final class SocketSession implements Answer.Origin {
     }
 
     /**
-     * Makes one attempt to acquire an exclusive lock, on the socket that the router chooses.
+     * Makes one attempt to acquire an exclusive lock.
      *
-     * <p>Attempts use a Lua script until the server has run one. This ensures that no lock is acquired on a server that
-     * could not run the release script. Later attempts use {@code SET NX GET}, unless the server has rejected that
-     * command.
+     * <p>Releasing the lock may need a Lua script, so a lock taken on a server that forbids scripts could not be
+     * released. Attempts therefore use a script too, until a reply proves that scripts work. Later attempts use the
+     * cheaper {@code SET NX GET}, unless the server has rejected that command.
+     *
+     * @param router chooses the connection on which the attempt is sent
      */
     public Mono<Answer<AcquireReply>> acquireLock(Router router, String key, String token, String expiryMillis,
             Duration timeout) {
@@ -209,10 +212,10 @@ public final class SocketSession implements Answer.Origin {
                 } else if (replied.getOutput().hasError()) {
                     String error = replied.getOutput().getError();
                     if (RedisErrorKind.of(error).isServerNotWritable()) {
-                        // The server accepts no writes, so start looking for the new primary by calling refused(). That
-                        // method also takes a copy of the command, which it will send to the new primary. But this
-                        // command must run only on the current socket. So cancel the copy first, with withdraw(), and
-                        // it will never be sent.
+                        // The server accepts no writes, so report this to refused(), which starts the search for the
+                        // new primary. refused() requires a copy of the command as an argument, to resend to that
+                        // primary. But this command must run only on the current socket. So pass a copy that is already
+                        // cancelled, and will never be sent.
                         StoreCommand<R> noCopy = request.command(this);
                         noCopy.withdraw();
                         server().refused(replied, noCopy, error);

@@ -24,16 +24,19 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 /**
- * The Pub/Sub connection on which {@link KeyChangeSubscriptions} subscribes to the channels of locks. It is closed at
- * its first failure, because after a reconnect Lettuce would resend the very command that may have made a proxy drop
- * the connection.
+ * A Pub/Sub connection that receives messages about changes to locks, and keeps checking that messages really arrive.
  *
- * <p>Subscription confirmations and messages arrive through one listener, which keeps their order.
+ * <p>A process that is queued for a lock relies on a message to learn that the lock is free. But messages can get lost
+ * without any error. For example, a permission can be revoked, and some Redis services never deliver what a script
+ * publishes. This class therefore keeps publishing test messages from a script, on the connection that carries the lock
+ * commands. If a test message does not arrive, the Pub/Sub connection counts as failed.
  *
- * <p>A process that is queued for a lock relies on a message to learn that the lock is free. Messages can fail to
- * arrive without notice: a permission can be revoked, and some services accept what a script publishes but deliver
- * nothing. This class therefore keeps publishing test messages from a script on the main connection, and expects to
- * receive them.
+ * <p>The Pub/Sub connection is closed at its first failure, so that Lettuce does not reconnect it. Some Redis proxies
+ * disconnect a client that sends an unsupported command. Lettuce would resend that command after each reconnect, and be
+ * disconnected again.
+ *
+ * <p>One listener receives both subscription confirmations and messages, so they are handled in the order in which
+ * Redis sent them.
  */
 final class DeliveryCheckedPubSubConnection extends RedisPubSubAdapter<String, String>
         implements KeyChangeSubscriptions.ChannelCommands, RedisConnectionStateListener {
@@ -75,7 +78,8 @@ final class DeliveryCheckedPubSubConnection extends RedisPubSubAdapter<String, S
     /**
      * Wraps an open Pub/Sub connection, and registers as its listener.
      *
-     * @param senderId the text of the messages that this process publishes, by which it recognizes its own
+     * @param senderId the random ID of this process. The process sends this ID as the payload of its messages, so that
+     *     it can tell them from the messages of other processes.
      */
     DeliveryCheckedPubSubConnection(StatefulRedisPubSubConnection<String, String> connection,
             RedisReactiveCommands<String, String> mainCommands, PubSubDialect dialect, String senderId,

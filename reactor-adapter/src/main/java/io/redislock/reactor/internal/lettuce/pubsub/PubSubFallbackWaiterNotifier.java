@@ -162,9 +162,8 @@ public final class PubSubFallbackWaiterNotifier {
     }
 
     /**
-     * Records that the server has run a Lua script that contains a publish command. This proves that the server allows
-     * such scripts. If one later fails with an unrecognized error, this class no longer suspects that they are
-     * forbidden.
+     * Records that the server allows publishing from Lua scripts, because it has just run a script that publishes.
+     * Without this proof, any unrecognized error from such a script is treated as a possible ban on publishing.
      */
     public void onPublishingScriptAccepted() {
         scriptAccepted = true;

@@ -59,11 +59,11 @@ final class ReplicaWaitBatcher {
      */
     private static final Duration FIRST_WAIT_TIMEOUT = Duration.ofMillis(50);
     /**
-     * The timeout for repeating WAIT, after a brief first WAIT has ended with too few acknowledgments from replicas.
-     * Each further repeat doubles the timeout.
+     * The timeout of the second WAIT, which is sent if too few replicas acknowledged during the first. Each further
+     * WAIT doubles the timeout, so that it eventually exceeds the replicas' lag.
      *
-     * <p>The timeout must grow until it exceeds the replicas' lag. Up to Redis 7.0, each WAIT waits for the newest
-     * write of any client. On a busy server, a WAIT shorter than the lag could therefore time out every time.
+     * <p>Repeating a short WAIT would not be enough. Up to Redis 7.0, WAIT waits for the newest write of any client. On
+     * a busy server, each repeat therefore starts over with a newer write, and would time out again.
      */
     private static final Duration SECOND_WAIT_TIMEOUT = Duration.ofSeconds(1);
     private static final long RETRY_DELAY_STEP_MILLIS = 50;
@@ -124,9 +124,9 @@ final class ReplicaWaitBatcher {
 
     private synchronized boolean tryEnqueue(PendingWrite write, Duration timeout) {
         if (!closed) {
-            // Start the timer that fails this write after exactly the given timeout. The rounded duration is only a
-            // grouping key: timers with the same key share one list. Rounding to whole seconds keeps the number of
-            // lists small.
+            // Fail this write if the replicas have not acknowledged it within the timeout. To save scheduler tasks,
+            // timers of similar length share one task. The second argument, the timeout rounded up to whole seconds,
+            // only selects that task. The timer still fires after the exact timeout.
             timeouts.set(write, Duration.ofSeconds(timeout.toSeconds() + 1), timeout);
             pendingWrites.add(write);
         }
@@ -147,9 +147,9 @@ final class ReplicaWaitBatcher {
             return;
         }
         Predicate<String> isOnTheServer = key -> connections.to(key) == session.server();
-        // To confirm that replicas have a batch of writes, this method sets a temporary key. The key's name is derived
-        // from one lock of the batch, and normally puts the key in that lock's Cluster slot. Writes to that slot may
-        // keep failing, for example during a migration. So switch to the batch's next lock after every two failures.
+        // Choose one lock of the batch. The code below writes a temporary key, normally in that lock's Cluster slot.
+        // Writes to one slot may keep failing, for example during a migration, which would hold up the whole batch. So
+        // switch to the batch's next lock after every two failures.
         String lock = batch.get(failures / 2 % batch.size()).key;
         // The marker is a temporary key that normally goes into the lock's Cluster slot. If Redis answered the last try
         // with a redirect, use any slot that this server owns instead.

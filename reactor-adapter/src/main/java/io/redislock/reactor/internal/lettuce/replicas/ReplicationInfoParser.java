@@ -71,8 +71,10 @@ final class ReplicationInfoParser {
     }
 
     /**
-     * Returns how many full resyncs the primary has served, not counting those whose transfer is still running. The
-     * result is empty if the reply lacks {@code sync_full}, which is not in the replication section of INFO.
+     * Returns how many full resyncs the primary has served, not counting those whose transfer is still running.
+     *
+     * @param info a reply to plain {@code INFO} or to {@code INFO replication}. Only plain {@code INFO} includes the
+     *     required {@code sync_full} field; without that field the result is empty.
      */
     static OptionalLong countSnapshotsSent(String info) {
         return FULL_SYNCS_LINE.matcher(info).results()

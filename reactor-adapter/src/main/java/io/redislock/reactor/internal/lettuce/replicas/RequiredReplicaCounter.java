@@ -8,15 +8,15 @@ import java.util.Map;
 import java.util.OptionalLong;
 
 /**
- * Counts the replicas that a write must wait for, from the successive INFO replies of one connection. A replica that is
- * still loading the snapshot of a full resync is left out, because it cannot acknowledge writes yet.
+ * Works out how many replicas a write must wait for, from the successive INFO replies of one connection. A replica that
+ * is still loading the snapshot of a full resync is left out, because it cannot acknowledge writes yet.
  *
- * <p>INFO lists a loading replica as online with offset 0. But a replica that has just connected, or is frozen or
- * lagging, can look the same. So a replica with offset 0 counts at first. After a WAIT has timed out, either of these
- * signs shows that the replica is loading:
+ * <p>INFO does not say which replicas are loading. It lists a loading replica as online with offset 0, but a new,
+ * frozen or lagging replica can look the same. So writes wait for every such replica at first. Once a WAIT has timed
+ * out, this class takes the replica to be loading if either of these signs is present:
  * <ul>
- * <li>The primary has sent a snapshot since the replica appeared. To detect this, the class compares INFO's current
- *     count of full resyncs with the count from before the replica appeared, if that is known.
+ * <li>INFO shows more full resyncs than it did before the replica appeared. The new snapshot most likely went to this
+ *     replica.
  * <li>The replica has contacted the primary during the WAIT, but has acknowledged nothing. A loading replica behaves
  *     like this, because it sends only keep-alives.
  * </ul>
@@ -30,14 +30,14 @@ final class RequiredReplicaCounter {
     private static final long FULL_INFO_INTERVAL_NANOS = Duration.ofSeconds(1).toNanos();
 
     /**
-     * The evidence for deciding whether an online replica has acknowledged no write because it is still loading a
-     * snapshot.
+     * What is known about a replica that is online, but has not acknowledged any write yet. It serves to decide whether
+     * the replica is still loading a snapshot.
      *
-     * @param snapshotsBefore how many snapshots the primary had sent before this replica appeared. If the count rises,
-     *     this replica has probably received one.
-     * @param totalWait how long WAIT commands have waited in vain since this replica appeared. A replica that contacts
-     *     the primary in that time, yet acknowledges nothing, is taken to be loading.
-     * @param loading the verdict: whether a new snapshot or such a contact has been seen
+     * @param snapshotsBefore how many snapshots the primary had sent before this replica appeared. If a later INFO
+     *     shows a higher number, the new snapshot probably went to this replica.
+     * @param totalWait the total duration of the WAIT commands that have timed out since this replica appeared. A
+     *     replica that contacts the primary in that time, yet acknowledges nothing, is taken to be loading.
+     * @param loading whether the replica is taken to be loading, because of a new snapshot or such a contact
      */
     private record SnapshotLoadingEvidence(long snapshotsBefore, Duration totalWait, boolean loading) {
 

@@ -42,10 +42,11 @@ import reactor.core.publisher.Sinks;
 final class WaitCommandConnection implements RedisConnectionStateListener {
 
     /**
-     * How long to wait for a reply after WAIT's own timeout has passed. After that, the connection counts as dead. The
-     * value is long enough to sit out a short pause of the server. It is short enough that a dead connection can be
-     * replaced within the default command timeout. Each connection adds the time that it took to connect, so that a
-     * distant server gets longer.
+     * The minimum time to keep waiting for WAIT's reply after WAIT's own timeout has passed. If there is still no
+     * reply, the connection counts as dead.
+     *
+     * <p>A shorter time would mistake a brief pause of the server for a dead connection. A longer time would leave too
+     * little of the default command timeout to replace a dead connection.
      */
     private static final Duration MIN_REPLY_GRACE_PERIOD = Duration.ofMillis(1500);
 
