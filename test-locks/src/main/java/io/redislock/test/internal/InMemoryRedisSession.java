@@ -113,8 +113,9 @@ public class InMemoryRedisSession {
     }
 
     /**
-     * Models {@code GET}. If readers or permits hold the key, its value in a real Redis is a header that names the kind
-     * of lock, followed by the holders' leases. This model returns only that header.
+     * Models {@code GET}. For a read lock or a semaphore, the result differs from that of a real Redis. There, the
+     * key's value is a header that names the kind of lock, followed by the list of holders. This model returns only the
+     * header.
      */
     public Optional<String> get(String key) {
         return Optional.ofNullable(readAndTrack(key)).map(Entry::value);

@@ -73,7 +73,9 @@ public final class CacheLoadCoordinator {
         // that new lock.
         Mono.fromSupplier(this::resolveLocks)
                 .flatMap(resolved -> resolved.locks.release(lockKey, ExpectedLockDeletionMarker.ANY_OWNER))
-                .onErrorComplete() // ReactiveRedisLocks already logs Redis outages.
+                // Deleting the lock fails if Redis is down. Ignore the error here, because ReactiveRedisLocks already
+                // logs the outage.
+                .onErrorComplete()
                 .subscribe();
         if (loadingCall != null) {
             loadingCall.markLoadOutdatedAndWakeWaiters();

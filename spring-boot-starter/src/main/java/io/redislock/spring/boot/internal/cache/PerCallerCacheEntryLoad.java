@@ -12,18 +12,18 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Signal;
 
 /**
- * One caller's invocation of {@link Cache#retrieve(Object, Supplier)} on the underlying cache. It runs at most once,
- * and is never cancelled.
+ * One caller's invocation of {@link Cache#retrieve(Object, Supplier)} on the underlying cache. The invocation runs at
+ * most once, and is never cancelled.
  *
  * <p>If the entry is evicted during the load, the loaded value may be stale, so the cache must not store it. A cache
  * stores nothing if the loader fails. This class therefore makes the loader throw a
- * {@link SkipCachingStaleValueException} that carries the value. It then returns that value to the caller, whatever the
- * cache has made of the exception.
+ * {@link SkipCachingStaleValueException}. The caller never sees that exception: this class keeps the loaded value and
+ * returns it as the result.
  *
  * <p>The eviction may also happen in another application instance. A load normally holds a Redis lock for its entry,
- * and the evicting instance deletes that lock. The loading instance may not notice the deletion by itself. So after the
- * loader has produced the value, this class tries to extend the lock. If the extension finds the lock deleted, the
- * value counts as stale. Any other failure of the extension, such as a timeout, is ignored.
+ * and the evicting instance deletes that lock. To detect the deletion, this class tries to extend the lock after the
+ * loader has produced the value. If the lock turns out to be deleted, the value counts as stale. Any other failure of
+ * the extension, such as a timeout, is ignored.
  */
 final class PerCallerCacheEntryLoad<T> {
 

@@ -120,8 +120,9 @@ final class SingleFlightCacheCall<T> {
      */
     private Mono<Outcome<T>> loadUnderLock(RedisLock lock) {
         if (load.hasBegun()) {
-            // This caller gave up waiting and is already loading without the lock. Do not share its value with other
-            // callers: a load without the lock does not notice evictions, so the value may be stale.
+            // The lock has arrived too late: this caller has stopped waiting for it, and has begun to load without it.
+            // An eviction is reported only to a load that holds the lock, so this caller could miss one and load a
+            // stale value. Complete empty, so that the other waiting callers try again instead of receiving that value.
             return Mono.empty();
         }
         Mono<Outcome<T>> loaded = load.loadUnderLock(lock, options.expiry()).materialize()

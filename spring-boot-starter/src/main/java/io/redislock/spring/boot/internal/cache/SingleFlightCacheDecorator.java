@@ -25,11 +25,12 @@ final class SingleFlightCacheDecorator extends TransactionAwareCacheDecorator {
     private final LoadInvalidatingCacheUpdater updater;
     private final Runnable onUnfixedKey;
     /**
-     * A direct route to the {@code RedisCache} inside the wrapped cache, used for loads. This route computes the Redis
-     * key on the caller's thread, which matters if the key depends on a thread-local, such as a tenant.
+     * The cache that handles loads if the wrapped cache would only forward them to a plain {@code RedisCache}, as
+     * Spring's {@code TransactionAwareCacheDecorator} does. The field is {@code null} for any other wrapped cache.
      *
-     * <p>The field is {@code null} unless the wrapped cache merely forwards loads to a plain {@code RedisCache}, as
-     * Spring's {@code TransactionAwareCacheDecorator} does.
+     * <p>This cache computes the Redis key at once, on the caller's thread. The wrapped cache would compute the key
+     * after the lock has been acquired, on another thread. A key that depends on a thread-local, such as a tenant,
+     * would then be wrong.
      */
     private final @Nullable SingleFlightRedisCache plainRedisCache;
 

@@ -46,9 +46,10 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
      * Makes the {@code ReactiveRedisLocks} bean depend on its own Redis connection factory. Spring then stops that bean
      * before the factory closes its connections.
      *
-     * <p>Call this method at startup. The other shutdown dependencies are added by {@link #stop()}, which runs in the
-     * first phase of the shutdown. That could be too late here, because Spring may stop the factory even earlier in
-     * that phase. This happens if the factory depends on a bean of that phase, since Spring stops dependents first.
+     * <p>Call this method at startup, because adding the dependency in {@link #stop()} could be too late. Spring calls
+     * {@code stop()} in the first shutdown phase, but may stop another bean of that phase first. If the factory depends
+     * on that other bean, Spring stops the factory along with it. The connections would then be closed before
+     * {@code stop()} has run.
      */
     public static void registerDependencyOnFactory(ConfigurableListableBeanFactory beans,
             RedisConnectionFactory locksFactory) {
@@ -80,8 +81,10 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         BeanDependencyGraph graph = new BeanDependencyGraph(beans);
         List<String> users = new ArrayList<>(findLockCallersToStopFirst(graph));
         users.addAll(orderLocksBeforeHttpResources(graph));
-        // Spring stops the locks through either of two beans: the locks bean itself, or LocksLifecycle. A bean that
-        // must stop before the locks is therefore registered as a dependent of both.
+        // Some beans take locks while they stop, so Spring must stop them before it shuts ReactiveRedisLocks down.
+        // Spring can start that shutdown in two ways: by stopping the ReactiveRedisLocks bean, or by stopping the
+        // LocksLifecycle bean, which forwards the call. Either may come first, so make the lock-taking beans depend on
+        // both.
         users.forEach(user -> beans.registerDependentBean(locksBeanName, user));
         for (String user : beans.getDependentBeans(locksBeanName)) {
             beans.registerDependentBean(LocksLifecycle.BEAN_NAME, user);
@@ -96,23 +99,26 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         List<String> lockUsers = new ArrayList<>(graph.findSingletonNames(ShutdownOrderRegistrar::hasLockedMethods));
         lockUsers.add(locksBeanName);
         int phase = graph.lifecyclePhase(LocksLifecycle.BEAN_NAME);
-        // Within a shutdown phase, Spring stops beans in the order of their definitions, but stops a bean's dependents
-        // first. The ReactiveRedisLocks bean depends on the connection factories, so it stops as soon as Spring reaches
-        // a factory. It can thus stop ahead of beans that are defined before it in its phase, and that still need
-        // locks. So examine only those beans.
+        // Within a shutdown phase, Spring normally stops beans in the order of their definitions. Suppose that the
+        // order is: a Redis connection factory, a message listener, the ReactiveRedisLocks bean. ReactiveRedisLocks
+        // depends on the factory, so Spring stops it ahead of the factory, and thus ahead of the listener. The listener
+        // could then no longer take locks. To find beans like that listener, examine the beans of the same phase that
+        // are defined before ReactiveRedisLocks. Beans that are defined later would stop after ReactiveRedisLocks even
+        // without the factory.
         return graph.lifecycleBeansByDescendingPhase().stream().filter(bean -> graph.lifecyclePhase(bean) == phase)
                 .takeWhile(bean -> !isLocksBean(bean))
                 .filter(bean -> isLockCallerUnneededByWork(graph, bean, lockUsers)).toList();
     }
 
     /**
-     * Returns whether the bean uses locks indirectly, and can safely be stopped while code is still running under a
-     * lock. Both of these conditions must hold:
+     * Returns whether the given bean may take locks through other beans, but is not itself needed by code that runs
+     * under a lock. At shutdown, Spring can safely stop such a bean while that code is still finishing. Both of these
+     * conditions must hold:
      * <ul>
-     * <li>The bean depends on one of {@code lockUsers}, directly or through other beans. So it might call code that
-     *     takes a lock.
-     * <li>No bean with its own access to locks depends on this bean. Such a bean could be running under a lock, and
-     *     would then call a bean that has already stopped.
+     * <li>The given bean depends, directly or indirectly, on the {@code ReactiveRedisLocks} bean or on a bean with
+     *     {@code @Locked} methods.
+     * <li>The beans that depend on the given bean can reach locks only through the given bean. Otherwise one of them
+     *     could take a lock separately, and call the stopped bean while it holds that lock.
      * </ul>
      *
      * @param lockUsers the {@code ReactiveRedisLocks} bean and the beans with {@code @Locked} methods. The result is
@@ -123,9 +129,10 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         return !lockUsers.contains(bean)
                 && !Collections.disjoint(otherUsers, List.of(beans.getDependenciesForBean(bean)))
                 && graph.withTransitiveDependents(List.of(bean), any -> true).stream()
-                        // The given bean must not stop while a @Locked method of a dependent bean might still call it.
-                        // A dependent that is a prototype, scoped bean or factory bean cannot be checked for such
-                        // methods here. So assume that it has some, and return false.
+                        // At shutdown, a bean may be stopped early only if no running @Locked method can still call it.
+                        // So check every bean that depends on it. A prototype, scoped bean or factory bean cannot be
+                        // inspected for @Locked methods here. Assume that such a dependent has some, which rules out
+                        // the early stop.
                         .allMatch(dependent -> graph.isPlainSingleton(dependent) && !otherUsers.contains(dependent));
     }
 
@@ -134,18 +141,19 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
      * same lifecycle phase. Code that is finishing under a lock may still need the factory's {@code WebClient}
      * connections.
      *
-     * <p>This method declares the locks bean a dependent of each factory. Spring then stops the locks bean as soon as
-     * it reaches a factory in its shutdown order. As a side effect, the locks bean also moves ahead of the beans that
-     * stood between the factory and itself.
+     * <p>The new order has a side effect. Suppose that Spring would have stopped a factory first, then a message
+     * listener, and then {@code ReactiveRedisLocks}. Now {@code ReactiveRedisLocks} stops before the factory, and
+     * therefore also before the listener.
      *
-     * @return the beans that used to stop before the locks bean, and would now stop after it. The caller must restore
-     *     their order, because they may take a lock while they stop.
+     * @return the beans that, like the listener, would now stop after {@code ReactiveRedisLocks} instead of before it.
+     *     They may take a lock while they stop, so the caller must move them ahead of {@code ReactiveRedisLocks} again.
      */
     private List<String> orderLocksBeforeHttpResources(BeanDependencyGraph graph) {
         List<String> overtaken = new ArrayList<>(findBeansStoppedBeforeLocks(graph));
-        // Make the ReactiveRedisLocks bean a dependent only of the factories in its own shutdown phase. Spring stops a
-        // factory's dependents just before the factory. A factory of an earlier phase would thus close the locks in
-        // that phase, while other beans that may need locks are still stopping.
+        // Make the ReactiveRedisLocks bean depend on each ReactorResourceFactory (the owner of WebClient's
+        // connections), so that Spring stops ReactiveRedisLocks first. Skip the factories of other shutdown phases.
+        // Depending on a factory of an earlier phase would make ReactiveRedisLocks stop in that phase too, while other
+        // beans may still need locks.
         graph.findSingletonNames(ShutdownOrderRegistrar::isReactorResourceFactory).stream()
                 .filter(factory -> graph.lifecyclePhase(factory) == graph.lifecyclePhase(LocksLifecycle.BEAN_NAME))
                 .forEach(factory -> beans.registerDependentBean(factory, LocksLifecycle.BEAN_NAME));

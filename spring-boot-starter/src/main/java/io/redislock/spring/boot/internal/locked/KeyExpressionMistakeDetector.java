@@ -107,9 +107,14 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
     }
 
     /**
-     * Returns whether the key contains the {@code toString()} text of a publisher, a future or a Kotlin coroutine type.
-     * Checking the types that SpEL converted to text catches {@code 'order:' + #mono}. Searching the key also catches
-     * {@code #mono.toString()}, which needs no conversion.
+     * Returns whether the lock key contains the {@code toString()} text of a publisher, a future or a Kotlin coroutine
+     * type. A key expression can put such text into the key in two ways, and this method checks both:
+     * <ul>
+     * <li>In {@code 'order:' + #mono}, SpEL converts the object to text. This detector records the type of each
+     *     converted object during the evaluation, and this method looks through those types.
+     * <li>In {@code #mono.toString()}, SpEL converts nothing. So this method also searches the key for the text of each
+     *     asynchronous argument that the expression has read.
+     * </ul>
      */
     boolean keyContainsAsyncValue(String key) {
         for (Object value : recordedValues) {

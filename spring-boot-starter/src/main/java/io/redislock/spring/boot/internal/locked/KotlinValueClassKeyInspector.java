@@ -9,9 +9,13 @@ import org.springframework.core.KotlinDetector;
 import org.springframework.util.ReflectionUtils;
 
 /**
- * A boxed instance of a Kotlin value class. Kotlin passes the underlying value where it can, and a box elsewhere, for
- * example in a collection. The same id can therefore appear as {@code 7} in the key of one method and as
- * {@code AccountId(v=7)} in the key of another, so that the two methods take different locks.
+ * Checks whether a boxed instance of a Kotlin value class appears in a lock key as {@code AccountId(v=7)} instead of as
+ * its underlying value, {@code 7}.
+ *
+ * <p>Such a key is a mistake. Kotlin passes the underlying value to most methods, but uses a box in some places, such
+ * as collections. Two methods can therefore build different keys for the same id, and would not exclude each other.
+ *
+ * @param box the boxed instance to look for in the keys
  */
 record KotlinValueClassKeyInspector(Object box) {
 

@@ -101,9 +101,12 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
     }
 
     /**
-     * Runs all the advice of a locked method, and lets each advice call {@code proceed()} repeatedly without skipping
-     * the lock. This works only for advice inside this interceptor, so it must be the outermost one. It is not
-     * registered as an ordinary advisor, because an advisor that is added later could end up outside it.
+     * Runs the advice chain of a locked method in Spring's place, so that every {@code proceed()} runs all the
+     * remaining advice. Spring runs each interceptor only once per call. If an advice called {@code proceed()} a second
+     * time, Spring would therefore run the method without the lock.
+     *
+     * <p>This interceptor must enclose all the advice. It is not registered as an ordinary advisor, because an advisor
+     * that is added later could end up outside it.
      */
     private record RepeatableChainInterceptor(Class<?> type, List<Object> chain) implements MethodInterceptor {
 

@@ -49,8 +49,9 @@ final class LockedReturnTypeChecks {
         String finding = "skipIfBusy leaves no result when the lock is busy, but the return type "
                 + type.getSimpleName() + " requires one";
         String remedy = "Return a nullable type, Unit or a publisher that may be empty, or remove skipIfBusy.";
-        // For a type such as int or Integer, reject the method instead of only warning. Its callers would unbox the
-        // null result of a skipped call, and fail.
+        // With skipIfBusy, a call that finds the lock busy skips the method and returns null. If the return type is a
+        // primitive or its wrapper class, the caller would unbox that null and get a NullPointerException. So reject
+        // such a method instead of only logging a warning.
         if (ClassUtils.isPrimitiveOrWrapper(type) && !ClassUtils.isVoidType(type)) {
             throw LockedMethod.refused(method, finding, remedy, null);
         }

@@ -93,8 +93,10 @@ public final class PropertyNameWarnings {
         if (!similar.matches() || ACTUATOR_PROPERTIES.matcher(similar.group()).matches()) {
             return Optional.empty();
         }
-        // Try the name with and without an "s" after "redislock". That "s" is a mistake in "redislocks.expiry", but
-        // starts the word "single" in "redis-lock.single-flight-wait".
+        // Property names are compared without their dots and dashes, so an "s" that follows "redislock" is ambiguous:
+        // - In "redislocksexpiry" (from redislocks.expiry), the "s" is a typo in the prefix.
+        // - In "redislocksingleflightwait" (from redis-lock.single-flight-wait), the "s" begins the word "single".
+        // So look the name up both with and without that "s".
         List<String> readings = List.of(PREFIX + similar.group(2), PREFIX + similar.group(3));
         Optional<ConfigurationPropertyName> meant =
                 knownProperties.stream().filter(knownName -> readings.contains(toLowerCaseAlphanumeric(knownName)))

@@ -90,9 +90,10 @@ final class CancellableTransactionBody {
     }
 
     /**
-     * Prevents a memory leak after the transaction has ended. The object that tracks this transaction's coroutines
-     * refers to the tracker of the surrounding locked call or transaction. This method clears that reference, because a
-     * Reactor context may keep the inner tracker alive for longer.
+     * Prevents a memory leak, and must be called when the transaction has ended. Each transaction and each locked call
+     * has a tracker, an object that lists its running coroutines. This transaction's tracker links to the tracker of
+     * the enclosing call, and this method clears that link. Otherwise, a Reactor context that outlives the transaction
+     * would keep all the enclosing trackers in memory.
      */
     void clearReferenceToEnclosingTracker() {
         coroutines.clearReferenceToEnclosingTracker();

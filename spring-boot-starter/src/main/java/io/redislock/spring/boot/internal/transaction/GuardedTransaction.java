@@ -182,12 +182,14 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     /**
-     * Returns whether the method was cancelled while it had a database transaction.
+     * Returns whether the transactional method was cancelled, and a rollback will undo any writes that it has made.
      *
-     * <p>When an operator revokes a lock, the library cancels the method, and deletes the lock's key early only if the
-     * method is known to have stopped. A {@code @Transactional} method may run without a database transaction, for
-     * example with {@code NOT_SUPPORTED}. No rollback stops its writes, so they could still take effect after the next
-     * holder has acquired the lock. The result is therefore false for such a method.
+     * <p>The result matters when an operator revokes the lock, which cancels the method. If the result is true, the
+     * library deletes the lock's key after the rollback, instead of leaving the key to expire.
+     *
+     * <p>The result is false if the method runs without a database transaction, for example with {@code NOT_SUPPORTED}.
+     * No rollback undoes the writes of such a method. If the key were deleted, a late write could take effect while the
+     * next holder has the lock.
      */
     @Override
     public boolean wasToldToStop() {
@@ -414,8 +416,10 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     /**
-     * A synchronization that makes the commit of a cancelled method fail. Without it, a method with
-     * {@code noRollbackFor = Throwable.class} would have half of its work committed.
+     * A transaction callback that prevents Spring from committing a cancelled method. Under a lock, the library reports
+     * a cancel to Spring as an error from the method, so that Spring rolls back. But with {@code noRollbackFor =
+     * Throwable.class}, Spring commits even after an error, and would save the method's half-finished work. This
+     * callback makes that commit fail.
      */
     private static final class CancelledMethodCommitVeto implements TransactionSynchronization {
 

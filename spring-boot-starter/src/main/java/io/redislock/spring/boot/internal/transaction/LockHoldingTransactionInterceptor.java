@@ -49,9 +49,10 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
         InvocationState state = new InvocationState();
         Object result = delegate.invoke(new RollbackOnCancelInvocation((ProxyMethodInvocation) invocation, state));
         state.returned = true;
-        // A reactive transaction calls the method only on subscription. So if Spring has called the method already,
-        // there was either no transaction or a blocking one, which has ended by now. Then there is no transaction to
-        // wait for, and the result is returned as it is.
+        // A reactive transaction ends after this interceptor has returned, so its publisher must be wrapped to keep the
+        // lock held until the commit or rollback. Spring calls the method of such a transaction only on subscription.
+        // If Spring has called the method already, there was either no transaction, or a JDBC or JPA transaction that
+        // has ended by now. In both cases, return the result without a wrapper.
         ReactiveResultType type = state.proceeded ? null : ReactiveResultType.findIfLazyReactiveType(method, result);
         if (result == null || type == null) {
             return result;

@@ -110,10 +110,12 @@ public final class LockInsideTransactionWarnings {
      * commits.
      */
     private static boolean isDetachedFromCallerTransaction(ContextView context) {
-        // A singleFlight computation takes no part in its caller's transaction, and a marker in the Reactor context
-        // says so. But the computation may begin its own transaction, and acquire a second lock inside it. That second
-        // lock inherits the marker, but needs the warning about a release before the commit. So ignore the marker if
-        // the context has a WorkScope, which means that the code is already running under a lock.
+        // A lock that is acquired inside a transaction normally causes a warning, because it is released before the
+        // commit. The lock of a singleFlight call is exempt, because its computation runs outside the caller's
+        // transaction. A marker in the Reactor context turns the warning off for that lock.
+        // However, the computation may begin its own transaction and acquire a second lock there. The second lock needs
+        // the warning, but inherits the marker. Only the second lock is acquired by code that already runs under a
+        // lock, and such code has a WorkScope in its context. So the marker counts only without a WorkScope.
         return context.hasKey(LockInsideTransactionWarnings.class) && WorkScope.current(context) == null;
     }
 

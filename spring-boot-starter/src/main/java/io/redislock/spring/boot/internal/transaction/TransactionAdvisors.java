@@ -31,8 +31,11 @@ public final class TransactionAdvisors {
 
     /**
      * Returns a copy of the proxy's configuration in which each transaction advice is wrapped in a
-     * {@link LockHoldingTransactionInterceptor}. The wrapping must happen before Spring builds the interceptor chain.
-     * In the chain, Spring hides an advice inside an internal object if its pointcut depends on the arguments.
+     * {@link LockHoldingTransactionInterceptor}.
+     *
+     * <p>The wrapping must happen before Spring builds the interceptor chain. If a pointcut depends on the method's
+     * arguments, Spring puts an internal object into the chain in place of the advice. A search of the finished chain
+     * would miss such a transaction advice, and leave it unwrapped.
      */
     public static Advised copyWithLockHoldingInterceptor(Advised proxy) {
         AdvisedSupport copy = new AdvisedSupport();
