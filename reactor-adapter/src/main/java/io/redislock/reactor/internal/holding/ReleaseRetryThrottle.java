@@ -15,15 +15,21 @@ import org.jspecify.annotations.Nullable;
  * quota.
  *
  * <p>A server that is over its quota rejects acquisitions as well as releases. Quota errors have no standard text, so
- * the library cannot tell whether a failed acquisition has taken the lock. To be safe, it sends a release. The server
- * may reject that release too, so rejected releases pile up quickly.
+ * the library does not recognize them. An unrecognized error could also come from an acquisition that took the lock and
+ * then failed. So the library sends a release after each such error, to be safe. The server may reject that release
+ * too, so rejected releases pile up quickly.
  *
  * <p>Releases that got the same error from the same server wait in one {@link RetryQueue}. Releases by lock holders go
- * ahead of those that are only sent to be safe. A queue goes through three states, in this order:
+ * ahead of those that are only sent to be safe.
+ *
+ * <p>The cause of the error may be a quota, or just a short outage of the server. A queue finds out which by going
+ * through three states, in this order:
  * <ol>
- *   <li>{@code REJECTING}: it sends five releases a second, until one succeeds.
- *   <li>{@code OPEN}: it assumes that an outage has ended, and sends all releases at once, until one is rejected.
- *   <li>{@code RATE_LIMITED}: it assumes a quota, and sends twenty releases a second while they succeed.
+ *   <li>{@code REJECTING}: the cause is unknown. The queue sends five releases a second, until one succeeds.
+ *   <li>{@code OPEN}: the queue assumes that the cause was an outage, which is now over. It sends all releases at once,
+ *       until one is rejected.
+ *   <li>{@code RATE_LIMITED}: the new rejection suggests a quota. The queue sends twenty releases a second while they
+ *       succeed.
  * </ol>
  *
  * <p>A busy application can add more than twenty releases a second to a queue. To keep up, a queue sends one extra
@@ -72,8 +78,10 @@ final class ReleaseRetryThrottle {
     private static final Duration PAUSE_AFTER_SUCCESS = Duration.ofMillis(50);
     private static final int HOLDER_RELEASES_PER_TOKEN = 2;
     /**
-     * How long an empty retry queue is kept. It may still be needed, because a release that Redis has rejected waits
-     * for a backoff delay before it enters its queue.
+     * How long a retry queue is kept after its last use, even though it is empty.
+     *
+     * <p>When Redis rejects a release, the release is assigned a queue at once, but joins that queue only after a
+     * backoff delay. If the queue were discarded during the delay, the release would be sent without any rate limit.
      */
     private static final Duration EMPTY_QUEUE_RETENTION = Duration.ofSeconds(2);
     /**
@@ -205,9 +213,12 @@ final class ReleaseRetryThrottle {
         }
 
         /**
-         * Counts one successful release that needed no queue. For every two of these, this queue retries one rejected
-         * release without waiting for its timer. The timer alone would be too slow for a busy application, which fills
-         * the queue faster.
+         * Speeds up the retries in this queue, which holds releases that a server has rejected, for example because of
+         * a quota.
+         *
+         * <p>This method is called whenever that server accepts a release that was not queued. Every second call
+         * retries one queued release immediately. With only its slow, timed retries, the queue would keep growing in a
+         * busy application.
          */
         private void addCreditAndDispatchIfEarned() {
             if (++unthrottledReleases % HOLDER_RELEASES_PER_TOKEN == 0) {

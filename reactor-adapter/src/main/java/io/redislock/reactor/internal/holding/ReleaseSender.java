@@ -24,13 +24,13 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * Sends releases to Redis, and retries each until Redis replies or the key has expired. A retry is harmless, because a
- * release affects the key only while the key still has this holder's value. A release cannot be cancelled, and the
- * library's shutdown waits for it. With an option such as {@code holdAtLeast}, the release sets the key's expiry
- * instead of deleting the key.
+ * Sends lock releases to Redis, and retries each until Redis confirms that it ran, or until the key has expired. A
+ * retry is harmless, because a release affects the key only while the key still has this holder's value. A release
+ * cannot be cancelled, and the library's shutdown waits for it. With an option such as {@code holdAtLeast}, the release
+ * sets the key's expiry instead of deleting the key.
  *
  * <p>The holder waits at most one command timeout. It then gets the outcome {@code UNANSWERED}, and the retries go on
- * in the background. The {@link ReleaseRetryThrottle} paces the retries after an error reply.
+ * in the background. If Redis rejects a release with an error, the {@link ReleaseRetryThrottle} slows down the retries.
  *
  * <p>Even a confirmed release may have to be sent again:
  * <ul>
@@ -54,8 +54,8 @@ public final class ReleaseSender {
         /**
          * The key belonged to another holder, so the lock had been lost before the release.
          *
-         * <p>The library resends a release whose reply is missing. The first send may then have freed the key, so
-         * finding another holder proves no loss. In that case, the outcome is {@link #UNCONFIRMED} instead.
+         * <p>If the release was sent more than once, the outcome is {@link #UNCONFIRMED} instead. The first send may
+         * have freed the key normally, and the other holder may have acquired it only afterward.
          */
         OTHER(LockLoss.TAKEN_OVER),
         /**

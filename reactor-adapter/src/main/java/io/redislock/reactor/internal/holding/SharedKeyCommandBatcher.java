@@ -51,10 +51,10 @@ import reactor.util.context.Context;
  * <p>Attempts with a fencing token, the application's calls of {@code extend}, and all Redlock commands are never
  * batched.
  *
- * <p>Renewals are not batched during a lock's minimum hold time, {@code holdAtLeast}, either. A release in that time
- * does not remove the lease, but makes it expire when the minimum is reached. A renewal that ran after the release
- * would push that expiry back, and keep the lock taken for too long. So the release cancels any pending renewal, and
- * the {@link LockStore} can cancel only a command that is sent on its own.
+ * <p>During a lock's minimum hold time ({@code holdAtLeast}), its renewals must be cancellable. They are therefore sent
+ * on their own, because the {@link LockStore} cannot cancel one command of a batch. Cancelling matters when the holder
+ * releases the lock early. Such a release keeps the lease, and sets it to expire at the end of the minimum hold time. A
+ * pending renewal that ran afterward would extend the lease again, and keep the lock taken for too long.
  */
 final class SharedKeyCommandBatcher {
 

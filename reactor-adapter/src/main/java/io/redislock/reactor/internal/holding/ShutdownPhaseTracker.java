@@ -75,16 +75,19 @@ public final class ShutdownPhaseTracker {
     }
 
     /**
-     * Rejects a job that an elected leader starts during shutdown, but delays the error. The returned {@code Mono}
-     * fails when the leadership ends or the shutdown finishes.
+     * Returns a {@code Mono} that fails with {@code error}, but only once a leadership has ended or this shutdown has
+     * finished.
      *
-     * <p>An immediate error would cancel the leader's other jobs, which could still finish. An empty result would look
-     * like success.
+     * <p>The work of an elected leader ({@code whileLeader}) may make lock calls of its own. During shutdown, a new
+     * call of this kind must fail, because an empty result would look like success. But an immediate error would fail
+     * the leader's whole pipeline. Reactor would then cancel the leader's other running tasks, which could still have
+     * finished.
      *
-     * @param term signals the end of the leadership. That signal may never come if the leader's lock belongs to another
-     *     {@code ReactiveRedisLocks}, which stays open.
+     * @param term signals the end of the leadership
      */
     public <T> Mono<T> failAfterLeaderTerm(WorkScope term, Throwable error) {
+        // The leader may have been elected through a second ReactiveRedisLocks, which is not being closed. The
+        // leadership may then go on forever, so the end of this shutdown must also trigger the error.
         return new MonoLosslessPublishOn<>(term.whenLockEnded().or(termination.asMono()),
                 time.applicationCodeExecutor())
                 .then(Mono.error(error));

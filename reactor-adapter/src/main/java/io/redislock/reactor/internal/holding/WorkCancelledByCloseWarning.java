@@ -5,9 +5,12 @@ import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.time.Duration;
 
 /**
- * Logs a single warning if closing cancels work that has the option {@code finishOnCancel}. Users expect such work to
- * finish. But closing waits for running work only for the drain timeout, which is zero by default, so each shutdown
- * would otherwise cancel the work unnoticed.
+ * Logs one warning if the shutdown of a {@code ReactiveRedisLocks} cancels work that has the option
+ * {@code finishOnCancel}.
+ *
+ * <p>Users expect such work to finish. But a shutdown cancels all work that is still running after
+ * {@code drainTimeout}, which is zero by default. Without the warning, users would not notice that their work was cut
+ * short.
  */
 public final class WorkCancelledByCloseWarning {
 

@@ -68,8 +68,9 @@ final class DedicatedEventLoopClient extends OptionsMirroringClient {
     static RedisClient of(AbstractRedisClient origin) {
         DedicatedEventLoopClient derived = new DedicatedEventLoopClient(origin);
         derived.closedWithOrigin.add(derived.shutdownHook);
-        // If the application's client was shut down just before the line above, it will never shut the new client down,
-        // so that is done here.
+        // The new client now has a hook that shuts it down together with the application's client. But if the
+        // application's client has already been shut down, that hook will never run. In that case, shut the new client
+        // down here.
         if (HiddenField.shutdownOf(origin).getAsBoolean()) {
             derived.shutdownAsync();
         }
@@ -87,11 +88,12 @@ final class DedicatedEventLoopClient extends OptionsMirroringClient {
                         Math.max(DefaultClientResources.MIN_IO_THREADS, originResources.ioThreadPoolSize()),
                         THREAD_FACTORY_PROVIDER))
                 .nettyCustomizer(new NettyChannelRegistry(originResources.nettyCustomizer()))
-                // mutate() has already copied the application's Netty timer, but Lettuce starts any timer that it
-                // regards as its own. Starting throws if the application has stopped the timer. Passing the timer
-                // explicitly marks it as external, so Lettuce does not try to start it.
+                // The new resources reuse the application's Netty timer. If the timer were only inherited through
+                // mutate(), Lettuce could treat it as its own and start it. That throws if the application has already
+                // stopped the timer. Lettuce does not start a timer that is passed explicitly.
                 .timer(originResources.timer())
-                // The resources of the application's client already publish the command latencies.
+                // Turn off latency events for the new client. It shares its latency recorder with the application's
+                // client, which already publishes these events. A second publisher would be redundant.
                 .commandLatencyPublisherOptions(DefaultEventPublisherOptions.disabled());
         return builder instanceof DefaultClientResources.Builder defaultBuilder
                 ? new BorrowedClientResources(defaultBuilder) : builder.build();

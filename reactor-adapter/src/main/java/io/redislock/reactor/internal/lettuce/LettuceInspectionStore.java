@@ -61,10 +61,12 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
             return read()""".formatted(READ_LOCK_SCRIPT, READ_ONLY_PREFIX);
 
     /**
-     * The script that reads the key that names the instance holding a lock. Briefly held locks have no such key.
+     * The script that reads a holder note. A note is a separate key beside the lock's key, and says which application
+     * instance holds the lock. Briefly held locks have no note.
      *
-     * <p>If the key is absent, the script writes an empty one that expires at once. This prevents a memory leak in
-     * Redis: client tracking remembers the name of every key that was read, until that key is next written.
+     * <p>Redis's client tracking remembers the name of every key that was read, until that key is next written. Reading
+     * an absent note would therefore leak memory in Redis. So if the note is absent, the script writes an empty one
+     * that expires at once.
      */
     private static final String READ_NOTE_SCRIPT = """
             local note = redis.call('GET', KEYS[1])

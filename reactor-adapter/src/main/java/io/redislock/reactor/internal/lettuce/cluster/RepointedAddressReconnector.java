@@ -28,9 +28,11 @@ import reactor.core.publisher.Mono;
 final class RepointedAddressReconnector {
 
     /**
-     * The minimum time between two checks of whether an address leads to another node. The interval does not grow,
-     * because a DNS name may be updated at any time after a failover, and the node's slots are unavailable until a
-     * check notices the update.
+     * The minimum time between two checks of whether a Cluster master's DNS name now points to a different server.
+     *
+     * <p>After a failover, the name may be switched from the old master to the new one at any time. Until a check
+     * notices the switch, commands still go to the old master and fail. The interval is therefore fixed, because a
+     * growing backoff would prolong that outage.
      */
     private static final Duration MIN_CHECK_INTERVAL = Duration.ofSeconds(1);
     private static final Duration CHECK_TIMEOUT = Duration.ofSeconds(5);

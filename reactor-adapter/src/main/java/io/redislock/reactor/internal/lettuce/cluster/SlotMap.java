@@ -126,9 +126,12 @@ final class SlotMap {
                 for (int slot = 0; slot < claims.length; slot++) {
                     SlotClaim claim = claims[slot];
                     String current = masterOf(slot);
-                    // A reply may name a new master for this slot, but that reply may be outdated. So while the slot's
-                    // old master is still connected, trust the old master. Update the map only once its own reply no
-                    // longer lists the slot. Skip this wait if this same refresh has already changed the slot's entry.
+                    // A node may report a new master for this slot, but that node's information may be outdated. So
+                    // accept the new master only in one of these cases:
+                    // - There is no working connection to the old master.
+                    // - The old master has itself reported that it no longer has the slot.
+                    // - The old master was put in the map earlier in this same topology refresh. That entry came from
+                    //   another node's reply, which may be just as outdated.
                     if (claim != null && !claim.master().equals(current) && changedAt[slot] <= startTime
                             && (changedAt[slot] == startTime || !serving.contains(current)
                                     || hasGivenUpSlot(current, slot))) {

@@ -15,7 +15,9 @@ import org.jspecify.annotations.Nullable;
  * The commands that delete a key only if it has a given value. They release a lock in a fraction of the server time
  * that the release script takes.
  */
-@SuppressWarnings("deprecation") // Enum.name() implements ProtocolKeyword.name(), which Lettuce has deprecated.
+// The deprecation warning is suppressed because this enum cannot avoid it. Lettuce has deprecated
+// ProtocolKeyword.name(), and every enum implements that method automatically, through Enum.name().
+@SuppressWarnings("deprecation")
 public enum ConditionalDeleteCommand implements ProtocolKeyword {
 
     /** The conditional delete of Redis 8.4 and later. */
@@ -116,9 +118,12 @@ public enum ConditionalDeleteCommand implements ProtocolKeyword {
 
         @Override
         public void set(@Nullable ByteBuffer holder) {
-            // A conditional delete has deleted nothing, and this is the reply to a follow-up GET. Report 0 if the key
-            // was absent at the delete, and -1 if it had another owner. An owner from this process counts as absent
-            // too, because a local waiter may have acquired the free key just before the GET.
+            // A conditional delete has deleted nothing, and a later GET has now read the key. Infer from the GET's
+            // reply what the delete found:
+            // - No value: assume that the key was absent (0).
+            // - A value that this process wrote: also assume that the key was absent (0). A waiter in this process may
+            //   have acquired the free key between the delete and the GET.
+            // - Any other value: assume that the key had another owner (-1).
             output = holder == null || OwnerTokens.hasSiblingOf(releasedOwner, codec.decodeValue(holder)) ? 0L : -1L;
         }
     }

@@ -10,9 +10,11 @@ import org.jspecify.annotations.Nullable;
 interface PossiblyInconclusiveOutput {
 
     /**
-     * Returns what the reply leaves unclear, or {@code null} if nothing is unclear. For example, a conditional delete
-     * replies 0 both for an absent key and for another owner's key. The library then sends a second command to find
-     * out, and {@link StoreRequest#reworded} chooses that command by this text.
+     * Returns a message that says why the reply is ambiguous, or {@code null} if the reply is clear. For example, a
+     * conditional delete replies 0 both for an absent key and for another owner's key. The library uses the message to
+     * choose a follow-up command that resolves the ambiguity.
+     *
+     * @see StoreRequest#reworded
      */
     @Nullable String inconclusiveReason();
 

@@ -41,8 +41,12 @@ public final class PublishingScript {
     }
 
     /**
-     * A request to run the script that changes a lock and notifies its waiters. After an error reply of an unknown
-     * kind, the request is sent once more, so that a transient fault does not leave the waiters unnotified.
+     * A request to run the script that changes a lock and notifies its waiters. If Redis replies with an unrecognized
+     * error, the request is retried once.
+     *
+     * <p>Until the script has first succeeded, the library takes such an error to mean that the server does not support
+     * the script. It then switches to commands that notify no waiters. The retry keeps a brief fault from causing that
+     * switch.
      */
     private final class ScriptRequestWithOneRetry<R> extends StoreRequest.Script<R> {
 
