@@ -25,8 +25,8 @@ public final class EvictionPolicyCheck {
      * The script that runs {@code INFO memory}. Twemproxy closes a connection that sends INFO directly, so the command
      * is wrapped in a script, which is sent with a key.
      *
-     * <p>The script first checks that the ACL allows INFO, if the server supports that check. The ACL that this
-     * library's manual recommends does not allow it, and a denied command would leave an entry in the ACL LOG.
+     * <p>The script first checks that the ACL allows INFO, if the server supports that check. The basic ACL in this
+     * library's manual does not allow it, and a denied command would leave an entry in the ACL LOG.
      */
     private static final String READ_MEMORY_SETTINGS_SCRIPT = """
             if redis.acl_check_cmd and not redis.acl_check_cmd('INFO', 'memory') then return '' end

@@ -49,7 +49,7 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
      *
      * <p>The script first tests for an absent key with {@code SET NX}, and undoes a successful write with {@code DEL}.
      * Reading an absent key would leak memory in Redis, because client tracking remembers each key that was read until
-     * its next write.
+     * its next write. This matters here because the script may run for thousands of keys, most of them absent.
      */
     private static final String READ_OWNERS_SCRIPT = """
             local taken = redis.pcall('SET', KEYS[1], '', 'NX', 'PX', 1)

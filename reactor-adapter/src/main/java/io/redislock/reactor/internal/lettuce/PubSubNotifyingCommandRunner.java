@@ -16,8 +16,8 @@ import java.util.function.Predicate;
 import reactor.core.publisher.Mono;
 
 /**
- * Adds Pub/Sub to the lock commands on a server without client tracking. A command that changes a key also publishes a
- * message, and an attempt that finds a key busy subscribes to the key's channel.
+ * Adds Pub/Sub to the lock commands on a server without client tracking. A command that may unblock a waiter also
+ * publishes a message, and a waiter that finds a key busy subscribes to the key's channel.
  */
 record PubSubNotifyingCommandRunner(Connections connections) {
 
@@ -38,8 +38,8 @@ record PubSubNotifyingCommandRunner(Connections connections) {
      * Runs a Lua script that changes a key, and notifies the processes that wait for that key through Pub/Sub.
      *
      * @param call sends the script's request and parses the reply
-     * @param withoutPublishing makes the same change to the key, but publishes no message. It runs instead if Pub/Sub
-     *     is not in use with this server, or if the server rejects the script.
+     * @param withoutPublishing makes the same change to the key, but publishes no message. It runs instead if client
+     *     tracking works, if publishing is switched off, or if the server rejects the script.
      */
     <R, T> Mono<Answer<T>> runPublishingScript(String script, String key, String[] values, ReplyType<R> output,
             Function<StoreRequest<R>, Mono<Answer<T>>> call, Mono<Answer<T>> withoutPublishing) {

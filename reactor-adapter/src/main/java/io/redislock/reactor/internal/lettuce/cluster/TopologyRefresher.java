@@ -36,7 +36,7 @@ final class TopologyRefresher {
 
     /**
      * Requests a refresh that queries the given master in addition to the random sample of nodes, because that master
-     * seems to have lost slots.
+     * seems to have lost slots. The master is added only if it has a working connection.
      */
     void requestRefreshIncluding(String master, boolean includeUnconnected) {
         suspectMasters.add(master);

@@ -44,9 +44,9 @@ public final class PublishingScript {
      * A request to run the script that changes a lock and notifies its waiters. If Redis replies with an unrecognized
      * error, the request is retried once.
      *
-     * <p>Until the script has first succeeded, the library takes such an error to mean that the server does not support
-     * the script. It then switches to commands that notify no waiters. The retry keeps a brief fault from causing that
-     * switch.
+     * <p>Until a script that publishes has succeeded, such an error may mean that the server forbids these scripts. The
+     * library then tries the same change without publishing, and stops publishing if that works. The retry keeps a
+     * brief fault from leaving the waiters unnotified.
      */
     private final class ScriptRequestWithOneRetry<R> extends StoreRequest.Script<R> {
 

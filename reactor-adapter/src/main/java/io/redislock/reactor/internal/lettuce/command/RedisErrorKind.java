@@ -9,8 +9,8 @@ import java.util.stream.Stream;
 /**
  * Classifies Redis's error replies by their text. The kind of an error decides whether a command is resent or fails.
  *
- * <p>The library assumes that a command had no effect if its error matches a pattern here. So add a pattern only for an
- * error that Redis returns before the command or script has written anything.
+ * <p>The library normally assumes that a command had no effect if its error is of any kind but {@link #OTHER}. So add a
+ * pattern only for an error that Redis returns before the command or script has written anything.
  *
  * <p>ACL denials ({@link #DENIED}) are the only recognized errors that may follow a write, because an ACL can stop a
  * script halfway. For a denial, the library checks how far the script got.
@@ -58,7 +58,7 @@ public enum RedisErrorKind {
      * <ul>
      * <li>Redis replied NOAUTH or CROSSSLOT.
      * <li>A script found that the last fencing token stored in Redis is not a number, or is too large to increment.
-     * <li>A script that writes or deletes application data was given a lock's key by mistake.
+     * <li>A script that writes or deletes application data was given a fenced lock's key by mistake.
      * </ul>
      */
     PRECONDITION_FAILED("^(NOAUTH|CROSSSLOT) |^ERR (the last fencing token|this is the key of a fenced lock)"),

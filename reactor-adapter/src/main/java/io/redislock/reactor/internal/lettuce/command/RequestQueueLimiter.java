@@ -12,7 +12,8 @@ public final class RequestQueueLimiter {
 
     /**
      * The number of places in Lettuce's request queue that are kept free for commands that bypass this limiter. Those
-     * commands perform the handshake, enable client tracking and check the server's eviction policy.
+     * commands perform the handshake, enable client tracking and check the server's eviction policy. In a small queue,
+     * only a quarter of the places are kept free.
      */
     private static final int RESERVED_CAPACITY = 8;
 
@@ -52,8 +53,8 @@ public final class RequestQueueLimiter {
      * <p>Two kinds of command are returned even though they do not fit:
      * <ul>
      * <li>A command that was cancelled while it waited, for example by a timeout, is returned at once.
-     * <li>A command that needs more places than the whole queue offers is returned once the queue is empty. Lettuce may
-     *     then reject it.
+     * <li>A command that needs more places than this limiter's whole capacity is returned once no place is in use.
+     *     Lettuce may then reject it.
      * </ul>
      */
     private synchronized @Nullable StoreCommand<?> pollAndReserveCapacity() {

@@ -5,7 +5,7 @@ import java.nio.charset.StandardCharsets;
 
 /**
  * Makes a name that is derived from a key, such as the name of a lock's Pub/Sub channel, hash to the same Cluster slot
- * as that key. Unless a hash tag already ensures this, a suffix of five characters is appended to the name.
+ * as that key. It does so by appending a suffix of five characters to the name.
  *
  * <p>Wrapping the key in a hash tag would not work if the key contains stray braces, so the suffix is calculated
  * instead. A slot is a CRC of the name, and a CRC is linear: flipping given bits of the suffix always flips the same

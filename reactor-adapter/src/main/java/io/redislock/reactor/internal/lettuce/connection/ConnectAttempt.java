@@ -30,8 +30,8 @@ import reactor.core.publisher.MonoSink;
  * <li>Once the client or its resources are shut down, the attempt fails, and any thread that is blocked in Lettuce's
  *     connect method is interrupted.
  * <li>Netty assigns connections to its event loops round robin, and a connection that gets a blocked loop neither opens
- *     nor times out. While any loop is known to be blocked, Lettuce's connect method is called again, to get a free
- *     loop.
+ *     nor times out. If any loop is known to be blocked, Lettuce's connect method is called a few more times, to get a
+ *     free loop.
  * <li>If the outcome is lost for any other reason, the attempt fails well after Lettuce's timeouts should have ended
  *     it.
  * </ul>

@@ -80,8 +80,8 @@ public final class RedisEndpointConnector {
     }
 
     /**
-     * Connects directly to the primary that the Sentinels last reported. Completes empty if they have reported none, or
-     * if that server cannot be reached or accepts no writes.
+     * Connects directly to the primary that the Sentinels last reported. Completes empty if there is no report, if the
+     * report shows a failover in progress, or if that server cannot be reached or accepts no writes.
      */
     Mono<StatefulRedisConnection<String, String>> tryLastReportedPrimary(String unusedKey) {
         Duration limit = connectTimeout.maxTimeout();

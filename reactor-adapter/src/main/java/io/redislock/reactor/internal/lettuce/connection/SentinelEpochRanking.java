@@ -41,7 +41,7 @@ final class SentinelEpochRanking {
     private final AtomicInteger attempts = new AtomicInteger();
     /**
      * The Sentinel report with the highest configuration epoch. Unlike the entries of {@link #reports}, it is kept when
-     * the Sentinels stop answering.
+     * all Sentinels stop answering.
      */
     private volatile Optional<Map<String, String>> newestReport = Optional.empty();
 
@@ -64,9 +64,8 @@ final class SentinelEpochRanking {
         // The fastest Sentinel may have missed a failover, so collect more replies before sorting. Wait until a
         // majority has replied, and then give the rest a short grace period.
         Mono<RedisURI> majority = Flux.merge(replies).skip(replies.size() / 2).next();
-        // A majority of the Sentinels may be slow or down. So also stop waiting for a majority once the first working
-        // Sentinel in the URI's list has replied. That Sentinel may be out of date, but Lettuce on its own would trust
-        // it too.
+        // Start the grace period without a majority if the first Sentinel in the URI's list has replied. A Sentinel
+        // whose query fails is skipped, and the next one in the list takes its place.
         Mono<RedisURI> firstListed = Flux.concat(replies).next();
         return Mono.firstWithSignal(majority, firstListed)
                 .then(MultiServerReplyCollector.collectWithGracePeriod(replies, GRACE_PERIOD,

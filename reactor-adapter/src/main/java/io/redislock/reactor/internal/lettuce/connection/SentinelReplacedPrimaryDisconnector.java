@@ -38,7 +38,8 @@ final class SentinelReplacedPrimaryDisconnector {
     /**
      * How long this process delays its acquisitions after leaving a replaced primary. Other processes may still hold
      * locks that exist only on that server. The delay lets them poll their Sentinels once, connect to the new primary
-     * and notice that those locks are lost, before this process acquires the same keys.
+     * and notice that those locks are lost, before this process acquires the same keys. There is no delay if the old
+     * primary had already stopped answering or accepting writes.
      */
     private static final Duration ACQUISITION_HOLD_OFF = Duration.ofMillis(1250);
 

@@ -185,7 +185,7 @@ public final class SocketSession implements Answer.Origin {
     /**
      * Records that the server has rejected a command, which is now being resent in another form. If the server does not
      * support the options of SET, later acquisitions use the Lua script. If a conditional delete (DELEX or DELIFEQ) is
-     * unsupported or denied, later releases use the script.
+     * unsupported or denied, later releases use the script until a new test shows that such a command works.
      */
     void fallBackToScriptIfUnsupported(StoreCommand<?> rejected, RedisErrorKind error) {
         if (rejected.getType() == CommandType.SET && error == RedisErrorKind.UNSUPPORTED) {
