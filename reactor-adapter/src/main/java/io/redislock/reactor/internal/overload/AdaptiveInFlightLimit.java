@@ -3,9 +3,9 @@ package io.redislock.reactor.internal.overload;
 import java.time.Duration;
 
 /**
- * Decides how many acquire commands may be waiting for a reply from one server at the same time. The limit is the
- * number of commands that the server can answer within two network round trips plus 80 ms. So a distant server gets a
- * high limit, because its round trips are long. A server that processes commands slowly gets a low limit. Not
+ * Decides how many acquire commands may be waiting for a reply from one server at the same time. The limit is normally
+ * the number of commands that the server can answer within two network round trips plus 80 ms. So a distant server gets
+ * a high limit, because its round trips are long. A server that processes commands slowly gets a low limit. Not
  * thread-safe.
  */
 final class AdaptiveInFlightLimit {
@@ -60,9 +60,10 @@ final class AdaptiveInFlightLimit {
     }
 
     /**
-     * Records that a command was sent. At most once a second, this also lowers the in-flight limit if less than half of
-     * it was used. A high limit that is left from an earlier burst would let far too many commands be sent the next
-     * time that the server stalls.
+     * Records that a command was sent. At most once a second, this also checks whether less than half of the in-flight
+     * limit was used. If so, it resets the limit to twice the peak usage or to {@link #INITIAL_LIMIT}, whichever is
+     * higher. A high limit that is left from an earlier burst would let far too many commands be sent the next time
+     * that the server stalls.
      */
     void trackPeakAndShrinkIfUnderused(int inFlight, long now) {
         peakInFlight = Math.max(peakInFlight, inFlight);
@@ -85,8 +86,9 @@ final class AdaptiveInFlightLimit {
      */
     void adjustToReplyLatency(long latencyNanos, boolean tookLastSlot, long timeoutNanos) {
         // The network's round trip is estimated as the lowest latency seen so far. That estimate would stay too low
-        // forever if the network became slower. So when the limit on unanswered commands is at its minimum, replace the
-        // estimate with the current reply's latency. With so few commands, latency is almost all network time.
+        // forever if the network became slower. So if the limit on unanswered commands is at its minimum, and this
+        // command reached that limit, replace the estimate with this command's latency. With so few commands, latency
+        // is almost all network time.
         roundTripNanos = tookLastSlot && limit <= MIN_LIMIT ? latencyNanos : Math.min(roundTripNanos, latencyNanos);
         if (tookLastSlot) {
             previousLatencyNanos = latestLatencyNanos;

@@ -170,7 +170,7 @@ public final class AdmissionControl {
 
     /**
      * Sends a command at once, or queues it if its server has too many commands in flight. The call that the command
-     * belongs to must already have passed load shedding.
+     * belongs to must already have been accepted by {@code admit}.
      *
      * @param contended whether other calls or processes are waiting for the key too, which gives the command priority
      */
@@ -254,7 +254,7 @@ public final class AdmissionControl {
         return switch (origin) {
             // Admit a few extra calls despite the overload, so that the waiters for one busy key cannot shut out all
             // other keys. The allowance shrinks by one for each call that already waits for the requested key. A call
-            // for the busy key therefore gets no allowance.
+            // for a key that has most of the waiters therefore gets no allowance.
             case NEW_WORK -> slotIfReserveHasRoom(PendingCallCategory.OTHER_KEY,
                     Math.min(MAX_RESERVE_SIZE, (behind + 1) / 2) - waitersForKey);
             case RUNNING_WORK -> slotIfReserveHasRoom(PendingCallCategory.RUNNING_WORK,

@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * Limits how many commands that acquire a lock are in flight (sent but unanswered) to one server. Further acquisitions
  * queue in this class, where they can time out or be cancelled without any clean-up in Redis. Renewals and releases
- * bypass the limiter, so the queue does not delay them.
+ * bypass the limiter, so the queue does not delay them. Queries are limited like acquisitions.
  *
  * <pre>
  *   admitOrEnqueue ---- queued ---- in flight ---- answered or failed: the next command is sent
@@ -227,8 +227,7 @@ public final class InFlightLimiter {
 
     /**
      * Moves the commands that queued up during a long outage to a low-priority queue, so that they do not delay new
-     * calls. An outage counts as long if it exceeded the command's timeout. Commands in the high-priority queue stay
-     * there.
+     * calls. An outage counts as long if it exceeded the command's timeout. Commands in the urgent queue stay there.
      *
      * @param silenceNanos how long the server sent no reply
      */

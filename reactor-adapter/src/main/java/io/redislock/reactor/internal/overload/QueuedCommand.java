@@ -117,18 +117,17 @@ public abstract class QueuedCommand extends Deadline {
 
     /**
      * Reports that this command has failed, so that it stops counting against the limit on unanswered commands. A
-     * command that timed out after it was sent keeps counting for as long as its reply may still arrive.
+     * command that timed out after it was sent normally keeps counting for as long as its reply may still arrive.
      */
     protected final void releaseSlotAfterFailure(Throwable failure) {
-        // Redis still has to process a command that timed out after it was sent. So keep counting such a command as in
-        // flight until its reply arrives or the Redis client stops waiting. StoreFailure.over() completes at that
-        // moment.
+        // Redis still has to process a command that timed out after it was sent, so keep counting it as in flight. The
+        // exception is a "stranded" command, whose delay comes from a blocked event loop and not from the server.
         if (failure instanceof StoreFailure store && store.isTimeout() && store.outcomeUnknown()
                 && !store.isStranded()) {
-            // The command has timed out, but its reply may still arrive. The Mono from store.over() completes when the
-            // wait for that reply ends, and the elapsed time is then recorded as the server's latency. If the Mono is
-            // complete from the start, there was no wait, so record no latency. This happens under Redlock when most
-            // servers are disconnected: the command never reached them, so they owe no reply.
+            // The Mono from store.over() completes when the late reply arrives or the Redis client stops waiting for
+            // it. The elapsed time is then recorded as the server's latency. If the Mono is complete from the start,
+            // there was no wait, so record no latency. This happens under Redlock when most servers are disconnected:
+            // the command never reached them, so they owe no reply.
             AtomicBoolean later = new AtomicBoolean();
             store.over().subscribe(null, null, () -> releaseInFlightSlot(later.get()));
             later.set(true);

@@ -8,8 +8,8 @@ import java.time.Duration;
  *
  * <p>High latency does not prove a stall, because its cause may be in this process: a busy event loop, garbage
  * collection or a cold JVM. So the thread that reads the replies checks at short intervals whether a reply has come,
- * and each check without a reply advances the clock. If that thread is itself late for a check, the delay does not
- * count against the server.
+ * and each check without a reply advances the clock. One check adds at most two check intervals, so a long delay of
+ * that thread hardly counts against the server.
  */
 final class ServerStallClock {
 

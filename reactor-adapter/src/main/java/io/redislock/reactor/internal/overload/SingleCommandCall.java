@@ -9,9 +9,9 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 /**
- * A call that sends a single command and holds no lock afterwards, such as {@code take} or {@code query}. The same two
- * overload limits apply as when acquiring a lock. The call counts against the limit on unfinished calls, and its
- * command may have to wait in the {@link InFlightLimiter}.
+ * A call that sends a single command and leaves no lease for the library to renew, such as {@code take} or
+ * {@code query}. The same two overload limits apply as when acquiring a lock. The call counts against the limit on
+ * unfinished calls, and its command may have to wait in the {@link InFlightLimiter}.
  */
 public final class SingleCommandCall<T> extends QueuedCommand {
 

@@ -15,7 +15,8 @@ import reactor.core.publisher.Mono;
 
 /**
  * Keeps trying to open a new connection to Redis, at random intervals, while the existing one is stuck. A connection is
- * stuck if it is waiting for replies, and either its server is silent or its event loop is blocked.
+ * stuck if it is waiting for replies, and either its server is silent or its event loop is blocked. The same attempts
+ * are made when there is no open connection, or when the server refuses writes.
  *
  * <p>An attempt to connect may hang, and so may Lettuce's own reconnect. The next attempt therefore starts without
  * waiting for either to end.
@@ -86,7 +87,7 @@ final class StuckConnectionReconnector {
      * @param connectAttempt makes one attempt to open a new connection. On success, it must itself tell this object to
      *     stop further attempts.
      * @param awaitsReplies tells whether the connection in use has commands that are still unanswered
-     * @param connected tells whether the connection in use is still open and may yet answer
+     * @param connected tells whether the connection in use is still open, and its server has not refused writes
      */
     StuckConnectionReconnector(Mono<?> connectAttempt, BooleanSupplier awaitsReplies, BooleanSupplier connected,
             TimeSource time) {

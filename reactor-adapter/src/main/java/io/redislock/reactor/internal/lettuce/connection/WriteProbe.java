@@ -34,7 +34,7 @@ final class WriteProbe {
 
     /**
      * Completes if the server accepts writes, and fails with the server's error if it rejects them. Waits for as long
-     * as the server has paused writes.
+     * as the server has paused writes. Also completes if none of the checks gives a clear answer.
      */
     static Mono<Void> requireWritable(RedisReactiveCommands<String, String> redis, String unusedKey) {
         return Mono.defer(() -> redis.del(unusedKey).then())

@@ -78,8 +78,8 @@ final class DeliveryCheckedPubSubConnection extends RedisPubSubAdapter<String, S
     /**
      * Wraps an open Pub/Sub connection, and registers as its listener.
      *
-     * @param senderId the random ID of this process. The process sends this ID as the payload of its messages, so that
-     *     it can tell them from the messages of other processes.
+     * @param senderId a random ID that this process sends as the payload of its messages about locks, so that it can
+     *     tell them from the messages of other processes
      */
     DeliveryCheckedPubSubConnection(StatefulRedisPubSubConnection<String, String> connection,
             RedisReactiveCommands<String, String> mainCommands, PubSubDialect dialect, String senderId,

@@ -146,7 +146,7 @@ public final class PubSubFallbackWaiterNotifier {
 
     /**
      * Stops publishing and gives up the Pub/Sub connection. This is called when the server has rejected a lock script
-     * that includes a PUBLISH, and has then accepted the same script without it.
+     * that includes a PUBLISH, and has then accepted the same change without the PUBLISH.
      */
     public void stopPublishingAndDropConnection(Throwable rejection) {
         publishing = false;

@@ -39,7 +39,8 @@ import reactor.core.publisher.MonoSink;
  * <li>The second connection sends WAIT. Replicas apply writes in order, so a replica that acknowledges the deletion
  *     also has the batch.
  * </ol>
- * Writes that arrive during these steps go into the next batch.
+ * Writes that arrive during these steps go into the next batch. Replicas could not acknowledge them before the current
+ * batch anyway.
  *
  * <p>If a step fails, this class normally repeats all three. It gives up in these cases:
  * <ul>
@@ -49,6 +50,9 @@ import reactor.core.publisher.MonoSink;
  * </ul>
  * In each case the server may have lost the batch, so a successful WAIT would prove nothing. Each caller then gets
  * {@link ReplicaWaitOutcome#INTERRUPTED}, and must check the key that it wrote.
+ *
+ * <p>After an error that a retry cannot fix, such as an ACL denial of WAIT, all waiting callers get a
+ * {@link StoreFailure}.
  */
 final class ReplicaWaitBatcher {
 
@@ -63,7 +67,7 @@ final class ReplicaWaitBatcher {
      * WAIT doubles the timeout, so that it eventually exceeds the replicas' lag.
      *
      * <p>Repeating a short WAIT would not be enough. Up to Redis 7.0, WAIT waits for the newest write of any client. On
-     * a busy server, each repeat therefore starts over with a newer write, and would time out again.
+     * a busy server, each repeat therefore starts over with a newer write, and may time out again.
      */
     private static final Duration SECOND_WAIT_TIMEOUT = Duration.ofSeconds(1);
     private static final long RETRY_DELAY_STEP_MILLIS = 50;
@@ -125,7 +129,7 @@ final class ReplicaWaitBatcher {
     private synchronized boolean tryEnqueue(PendingWrite write, Duration timeout) {
         if (!closed) {
             // Fail this write if the replicas have not acknowledged it within the timeout. To save scheduler tasks,
-            // timers of similar length share one task. The second argument, the timeout rounded up to whole seconds,
+            // timers of similar length share one task. The second argument, the next whole second above the timeout,
             // only selects that task. The timer still fires after the exact timeout.
             timeouts.set(write, Duration.ofSeconds(timeout.toSeconds() + 1), timeout);
             pendingWrites.add(write);
@@ -147,15 +151,14 @@ final class ReplicaWaitBatcher {
             return;
         }
         Predicate<String> isOnTheServer = key -> connections.to(key) == session.server();
-        // Choose one lock of the batch. The code below writes a temporary key, normally in that lock's Cluster slot.
+        // Choose one lock of the batch. The marker, a temporary key, normally goes into that lock's Cluster slot.
         // Writes to one slot may keep failing, for example during a migration, which would hold up the whole batch. So
         // switch to the batch's next lock after every two failures.
         String lock = batch.get(failures / 2 % batch.size()).key;
-        // The marker is a temporary key that normally goes into the lock's Cluster slot. If Redis answered the last try
-        // with a redirect, use any slot that this server owns instead.
+        // If the last try used a lock's slot and Redis answered with a redirect, use any slot that this server owns.
         SameServerProofKey marker = redirected ? SameServerProofKey.inAnySlotOfServer(lock, isOnTheServer)
                 : SameServerProofKey.inSlotOfLock(lock, isOnTheServer);
-        // Set a temporary key after the batch of writes. A replica that has this key also has the whole batch.
+        // Set the marker after the batch of writes. A replica that has the marker also has the whole batch.
         Mono<Void> marked = Mono.defer(() -> marker.writeInSession(session))
                 .onErrorMap(RedisCommandExecutionException.class, error -> mapMarkerError(error, redirected));
         Mono.defer(this::getOrOpenConnection)

@@ -48,8 +48,8 @@ final class RequiredReplicaCounter {
             // still sends keep-alives. So treat the replica as loading if the primary last heard from it after the
             // first timed-out WAIT began.
             boolean alive = total.compareTo(replica.maxSilence()) >= 0;
-            // If the primary's count of sent snapshots has risen since this replica appeared, the replica has probably
-            // received a snapshot and is loading it.
+            // If a WAIT has timed out, and the primary's count of sent snapshots has risen since this replica appeared,
+            // the replica has probably received a snapshot and is loading it.
             boolean resynced = !total.isZero() && snapshots.orElse(0) > snapshotsBefore;
             return new SnapshotLoadingEvidence(snapshotsBefore, total, loading || alive || resynced);
         }

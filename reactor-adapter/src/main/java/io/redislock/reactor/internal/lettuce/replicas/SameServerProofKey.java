@@ -10,7 +10,7 @@ import reactor.core.publisher.Mono;
 /**
  * A single-use key that proves that the connection for WAIT leads to the same server as the connection for locks. The
  * connection for locks sets the key, and the connection for WAIT must then succeed in deleting it. The key's name
- * starts with a lock's name, so that the ACL's key pattern for the locks covers it.
+ * normally starts with a lock's name, so that the ACL's key pattern for the locks covers it.
  *
  * @param needsAsking whether commands for the key must be preceded by ASKING, because its Cluster slot is still being
  *     migrated to the server
@@ -38,7 +38,8 @@ record SameServerProofKey(String key, boolean needsAsking) {
 
     /**
      * Chooses a name for the temporary key that tests whether two connections lead to the same server. The method tries
-     * random names until one hashes to a Cluster slot that the lock's server owns.
+     * random names until one hashes to a Cluster slot that the lock's server owns. If it finds none, it falls back to
+     * {@link #inSlotOfLock}.
      *
      * <p>Use this method while the lock's own slot is being migrated away, because the server accepts no new keys in
      * that slot.

@@ -65,8 +65,9 @@ final class ConcurrentGcHeapCheck {
             long stale = usedAfterLastCollection();
             return backlog ->
                     // Under generational Shenandoah, this check can keep reporting a full heap after old data has
-                    // become garbage. New lock calls are then refused needlessly. The harm is limited, because the
-                    // library runs this check only while thousands of lock calls are unfinished.
+                    // become garbage, because young cycles do not notice that garbage. New lock calls are then refused
+                    // needlessly. The harm is limited, because the library runs this check only while thousands of lock
+                    // calls are unfinished.
                     collector.getCollectionCount() > earlier && usedAfterLastCollection() != stale
                             && usedAfterLastCollection() > FULL_OLD_GENERATION_RATIO * heap;
         }

@@ -52,7 +52,7 @@ final class PostGcUsageLiveHeapEstimator {
             allocatedSinceLastCycle = 0;
         }
         accumulateAllocatedBytes(usedNow);
-        // The library refuses new lock calls when this estimate nears the heap's size. The memory of unfinished calls
+        // The library refuses new lock calls when this estimate exceeds 75% of the heap. The memory of unfinished calls
         // (backlog) is certainly live, so add it at once. If the estimate rose only after a GC cycle, calls would be
         // accepted for too long and could exhaust the heap.
         return Math.max(0, Math.min(maxEstimate, survivorsWithoutBacklog + backlog));

@@ -9,7 +9,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Estimates the live data in the heap under a concurrent garbage collector with one generation. The library refuses new
- * lock calls when the estimate nears the heap's size. Each burst of calls gets a new instance. Not thread-safe.
+ * lock calls when the estimate exceeds 75% of the heap. Each burst of calls gets a new instance. Not thread-safe.
  *
  * <p>The result is the higher of two estimates:
  * <ul>
@@ -99,9 +99,9 @@ final class SingleGenerationLiveHeapEstimator {
         // nothing in the first half of a cycle, while it is marking. So the first sample is early enough if it was
         // taken before the middle of the cycle.
         return now - firstReadingNanos > cycle.durationNanos() / 2
-                // Accept a last sample that is up to three GC cycles old. The application's threads take the samples,
-                // and the collector stalls these threads when memory is short. Long gaps between samples are then
-                // normal.
+                // Accept a last sample whose age is up to three times the cycle's duration. The application's threads
+                // take the samples, and the collector stalls these threads when memory is short. Long gaps between
+                // samples are then normal.
                 && now - lastReadingNanos < 3 * cycle.durationNanos();
     }
 
