@@ -9,7 +9,8 @@ import java.util.OptionalLong;
  *
  * @param key the key as the caller gave it, without the configured prefix
  * @param heldFor the time since the lock was acquired
- * @param remaining the time until the lease expires unless it is extended, measured by the local clock
+ * @param remaining the time until the lease expires unless it is extended, or until the lock reaches its
+ *     {@code maxHold} limit if that comes first. The time is measured by the local clock.
  * @param fencingToken the lock's fencing token, or empty if the lock is not fenced
  * @param waitsFor the activity that must end before the lock is released, such as the application's work or a commit.
  *     If several activities are running, this is the one that {@link Stage} declares last.

@@ -19,8 +19,8 @@ import reactor.core.publisher.Mono;
  * <p><b>Acquiring.</b> To see or change every acquisition of a {@code RedisLock}, override both {@link #acquire(String,
  * LockOptions)} and {@link #acquireOrFail(String, LockOptions)}; neither calls the other. The shorter overloads go
  * through your overrides, as do {@code withLock}, {@code withLocks}, {@code whileLeader}, {@code singleFlight} and the
- * other methods that run work. An override must pass the subscriber's Reactor context on to the delegate. It must also
- * emit every lock that the delegate emits, because the caller cannot release a lock that it never receives.
+ * other methods that run work. An override must pass the subscriber's Reactor context on to the delegate. It must not
+ * drop a lock that the delegate emits, because the caller cannot release a lock that it never receives.
  *
  * <p><b>Finishing on cancel.</b> The option {@link LockOptions#finishOnCancel()} lets work run to its end after a
  * cancellation. Set it in the caller's options, or override {@link #defaults()}. Adding it in {@code acquire} or

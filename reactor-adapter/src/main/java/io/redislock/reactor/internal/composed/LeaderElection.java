@@ -82,8 +82,8 @@ public final class LeaderElection {
             ElectAndLeadCycle[] current = {firstCycle()};
             boolean resubscribedAfterClosing = endedByClosing.get();
             // Pass the default options, so that a cancellation always stops the leader's work. The caller's options may
-            // include finishOnCancel, which lets cancelled work run to its end. A leader's work never ends by itself,
-            // so it would keep the lock forever.
+            // include finishOnCancel, which lets cancelled work run to its end. A leader's work normally never ends
+            // by itself, so it would keep the lock forever.
             return GuardedWork.<T>many(Mono.defer(() -> current[0].acquireLeadership()), LockOptions.defaults(), work)
                     // Keep retryWhen around both the acquisition and the work. Around the acquisition alone, retryWhen
                     // could discard a lock that arrives during a cancellation. That lock would never be released.

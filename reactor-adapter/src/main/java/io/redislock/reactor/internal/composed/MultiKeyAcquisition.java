@@ -53,8 +53,8 @@ import reactor.util.context.ContextView;
  * <ul>
  * <li>The call has little waiting time left. With parallel requests, two competing calls can each get some of the keys.
  *     Resolving that conflict takes a few round trips, and the call could time out meanwhile.
- * <li>The process is under high load. The load counts as high when the number of unfinished lock calls reaches several
- *     thousand, or reaches half of the limit {@code maxPending}.
+ * <li>The process is under high load. The load counts as high when about two thousand keys have unfinished lock calls,
+ *     or when the number of unfinished calls reaches half of the limit {@code maxPending}.
  * </ul>
  *
  * <p>Three things can go wrong before all keys are held:
@@ -63,6 +63,7 @@ import reactor.util.context.ContextView;
  *     the call ignores the error, because it will request all later keys again anyway. If it gets all earlier keys, the
  *     call releases them and fails with the error.
  * <li>A key is lost, for example by expiring. The call releases that key and the later ones, and acquires them again.
+ *     If it has no waiting time left, the call fails instead.
  * <li>A key is revoked (taken from its holder on purpose). The call fails.
  * </ul>
  *
@@ -87,7 +88,7 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
     private final Sinks.One<RedisLock> outcome = Sinks.one();
     private volatile Context context = Context.empty();
     /**
-     * Supplies how many keys may be requested in parallel under the current load. Zero means one key at a time.
+     * Supplies how many keys may be requested in parallel under the current load. Zero or less means one at a time.
      */
     private volatile LongSupplier spareCallCapacity = () -> 0;
     private boolean settled;

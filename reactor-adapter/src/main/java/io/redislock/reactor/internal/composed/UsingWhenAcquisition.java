@@ -89,7 +89,7 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
             try {
                 guard.requireHeld();
             } catch (Throwable unusable) {
-                // requireHeld() throws if a lock was lost or released before the work could start. It also calls the
+                // requireHeld() throws if any lock was lost, or if the emitted lock was released. It also calls the
                 // application's decorators of RedisLock, which can throw anything, so catch Throwable.
                 releaseAllThenSignal(emitted, Mono.error(unusable));
                 return;

@@ -10,9 +10,10 @@ import java.util.stream.Stream;
 import reactor.core.publisher.Mono;
 
 /**
- * Cancels the work of a {@code RedisLock.usingWhen} if one of its locks is lost, for example by expiring. This applies
- * to all locks that the call held when the work began, as recorded by its {@link UsingWhenLocksToRelease}. Releasing a
- * lock does not count as losing it, so the work may release some of the locks early.
+ * Reports when one of the locks of a {@code RedisLock.usingWhen} is lost, for example by expiring. {@code usingWhen}
+ * then cancels its work. The guard watches all locks that the call held when the work began, as recorded by its
+ * {@link UsingWhenLocksToRelease}. Releasing a lock does not count as losing it, so the work may release some of the
+ * locks early.
  */
 final class UsingWhenLockLossGuard implements LockProtectingWork {
 
@@ -27,7 +28,8 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
      * may acquire several locks, although it emits only one.
      *
      * @param emittedLock the lock that the {@code Mono} has emitted, which may be the application's own wrapper object
-     * @param otherLocks all other locks that the {@code Mono} has acquired, including any lock inside such a wrapper
+     * @param otherLocks all other locks that the {@code Mono} has acquired and not released, including any lock inside
+     *     such a wrapper
      */
     UsingWhenLockLossGuard(RedisLock emittedLock, List<RedisLock> otherLocks, boolean finishOnCancel,
             UsingWhenLocksToRelease locksToRelease) {
@@ -40,9 +42,9 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
     }
 
     /**
-     * Checks that all locks are still held, so that the work of {@code RedisLock.usingWhen} may start. Throws a
-     * {@code LockLostException} if a lock was lost. Throws an {@code IllegalStateException} in other cases, for example
-     * if {@code emittedLock} was already released.
+     * Checks that the work of {@code RedisLock.usingWhen} may start. Throws a {@code LockLostException} if any lock was
+     * lost. Throws an {@code IllegalStateException} if {@code emittedLock} is not held for another reason, for example
+     * because it was already released.
      */
     void requireHeld() {
         if (!isAcquired()) {

@@ -63,7 +63,7 @@ final class FlightCaller<T> {
      * Counts this caller against {@code maxPending}, the limit on unfinished calls in this process. Dispose of the
      * result to stop counting the caller.
      *
-     * @throws io.redislock.LockUnavailableException if the call is refused to shed load
+     * @throws io.redislock.LockUnavailableException if the process is overloaded or Redis is unreachable
      */
     Disposable admitAsPending(LockKey key, int callersAhead) {
         AdmissionControl admission = flightRegistry.admission;
@@ -106,9 +106,9 @@ final class FlightCaller<T> {
      */
     void finishWith(Mono<T> outcome) {
         waitResources.dispose();
-        // Many callers of singleFlight can be waiting for one result, and that result may arrive on an event loop.
-        // Deliver it to each caller on another thread. Otherwise all their subscribers would run on the event loop, one
-        // after another, and together could stall it.
+        // The result may arrive on an event loop. The library limits the time that subscribers may spend there, but
+        // does not check that limit between callers that share one result. So always switch threads, or those callers'
+        // subscribers together could stall the event loop.
         flightRegistry.signals.deliverOnOtherThread(() -> sink.success(outcome));
     }
 }

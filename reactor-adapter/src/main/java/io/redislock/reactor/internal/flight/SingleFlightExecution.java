@@ -82,7 +82,7 @@ final class SingleFlightExecution<T> {
      * Adds a caller to those that share this {@code singleFlight} computation, and starts the timer that limits the
      * caller's wait. Returns false if this computation no longer accepts callers; the caller then needs a new one.
      *
-     * @throws LockUnavailableException if the limit on unfinished calls has been reached
+     * @throws LockUnavailableException if the process is overloaded or Redis is unreachable
      */
     boolean tryJoin(FlightCaller<T> caller) {
         RedisLock held = lock;
@@ -153,8 +153,6 @@ final class SingleFlightExecution<T> {
      */
     private void failCallersOrRetryForNested(Throwable failure, boolean nested) {
         if (failure instanceof LockUnavailableException && lock == null && !nested) {
-            // The library may have rejected the request because it is closing or overloaded. It may still accept a
-            // request from code that already holds a lock, so try again for such callers only.
             dismissCallersAndReacquireForRest(caller -> !caller.isCalledFromLockedWork(), errorPerCaller(failure));
         } else {
             failAllCallers(failure);
@@ -171,9 +169,8 @@ final class SingleFlightExecution<T> {
             Function<FlightCaller<T>, Mono<T>> outcome) {
         copyCallers().stream().filter(affected).forEach(caller -> removeAndFinishCaller(caller, outcome.apply(caller)));
         boolean nested = copyCallers().stream().anyMatch(FlightCaller::isCalledFromLockedWork);
-        // Request the lock again for the remaining callers, and mark the request so that load shedding favors it. Those
-        // callers already count toward the limit on unfinished calls. Without the mark, they could fill that limit and
-        // cause their own request to be refused.
+        // Mark the new request so that load shedding favors it. The remaining callers already count toward the limit on
+        // unfinished calls. Without the mark, they could fill that limit and cause their own request to be refused.
         acquireAndLoad(WaitBudget.withEndlessWait(loader.options()),
                 CallContext.withAdmissionPriority(CallContext.withoutEnclosingWork(firstCaller.context(), nested)),
                 failure -> failCallersOrRetryForNested(failure, nested));
