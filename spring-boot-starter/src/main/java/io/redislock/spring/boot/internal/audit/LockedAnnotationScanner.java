@@ -84,8 +84,8 @@ final class LockedAnnotationScanner {
      * {@code method} require. A method can have several, for example through composed annotations, but only
      * {@code applied} takes effect.
      *
-     * <p>{@code applied} must list all keys of those annotations. Its lock must also be exclusive, or of the same kind
-     * as theirs (a read lock, or the same number of permits).
+     * <p>{@code applied} must list all keys of those annotations. Normally its lock must also be exclusive, or of the
+     * same kind as theirs (a read lock, or the same number of permits).
      */
     private static boolean coversAllLocksDeclaredOn(LockedAnnotationDeclaration applied, Method method) {
         // A developer may write @Locked directly on the method to override the kind of lock (exclusive, read or

@@ -36,7 +36,7 @@ import org.springframework.asm.Type;
  * on the unproxied object. It follows the calls into all code that runs only as a part of that entry point: private and
  * final methods, {@code super} calls, lambdas, inner classes, and the static methods that compilers generate. Code that
  * javac or Kotlin generates is thus attributed to the code that the user wrote, and is never reported by itself. A call
- * is not reported if its entry point locks the same key.
+ * is not reported if its entry point locks the same keys, with a lock that is at least as strict.
  */
 final class SelfInvocationFinder {
 
@@ -64,8 +64,8 @@ final class SelfInvocationFinder {
 
     /**
      * Finds the places where a bean of the given type calls one of its {@code @Locked} methods on {@code this}, which
-     * bypasses the proxy. For each such call, {@code found} receives the calling constructor or method, and the
-     * annotation of the called method. Code whose class file cannot be read is skipped.
+     * bypasses the proxy. For each such call, {@code found} receives the constructor or method from which the search
+     * reached the call, and the annotation of the called method. Code whose class file cannot be read is skipped.
      *
      * @param subclassed whether the bean's proxy is a CGLIB subclass. Inside a final method, {@code this} is then the
      *     proxy, so the calls from that method do take their locks and are not reported.

@@ -154,8 +154,8 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
             reachable = false;
         } else {
             // This visitor tracks only which slots of the operand stack hold the Spring bean's "this" reference. The
-            // remaining opcodes, such as arithmetic, may pop that reference, but never copy it or compute a result from
-            // it. So their results need no simulation, and it is enough to adjust the height of the stack.
+            // remaining opcodes, such as arithmetic, may pop that reference, but never overwrite it with their result.
+            // So it is enough to adjust the height of the stack.
             resizeStackBy(stackDelta(opcode));
         }
     }

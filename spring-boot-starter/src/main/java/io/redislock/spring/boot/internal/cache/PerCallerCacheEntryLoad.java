@@ -16,14 +16,14 @@ import reactor.core.publisher.Signal;
  * most once, and is never cancelled.
  *
  * <p>If the entry is evicted during the load, the loaded value may be stale, so the cache must not store it. A cache
- * stores nothing if the loader fails. This class therefore makes the loader throw a
- * {@link SkipCachingStaleValueException}. The caller never sees that exception: this class keeps the loaded value and
- * returns it as the result.
+ * stores nothing if the loader fails. So if a Redis cache is loading under the entry's lock, this class makes the
+ * loader fail with a {@link SkipCachingStaleValueException}. The caller never sees that exception. The caller gets the
+ * loaded value, even if a custom cache reacts to the exception with a fallback value or a retry.
  *
- * <p>The eviction may also happen in another application instance. A load normally holds a Redis lock for its entry,
- * and the evicting instance deletes that lock. To detect the deletion, this class tries to extend the lock after the
- * loader has produced the value. If the lock turns out to be deleted, the value counts as stale. Any other failure of
- * the extension, such as a timeout, is ignored.
+ * <p>The eviction may also happen in another application instance. That instance deletes the entry's lock, but Redis
+ * does not always report the deletion to the holder. So this class tries to extend the lock after the loader has
+ * produced the value. If the lock turns out to be deleted, the value counts as stale. Any other failure of the
+ * extension, such as a timeout, is ignored.
  */
 final class PerCallerCacheEntryLoad<T> {
 

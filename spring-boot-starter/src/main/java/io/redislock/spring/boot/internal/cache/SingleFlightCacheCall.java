@@ -24,7 +24,7 @@ import reactor.core.publisher.Sinks;
  * <p>On a miss, one caller takes the entry's lock, loads the value and stores it. The other callers in this process
  * wait. What a waiting caller does next depends on the outcome:
  * <ul>
- * <li>The load ends: the caller gets a copy of the value or failure.
+ * <li>The load ends: the caller normally gets a copy of the value or failure.
  * <li>The entry is evicted or the lock is lost: the caller starts over.
  * <li>The lock stays busy or is unavailable: the caller loads the entry itself, without the lock.
  * </ul>
@@ -97,8 +97,8 @@ final class SingleFlightCacheCall<T> {
     }
 
     private Mono<T> joinFlight(int flightNumber, LockOptions waitOptions, Mono<Outcome<T>> lookup) {
-        // Failures of the cache and the loader arrive as Outcome values, so an error signal here always means a problem
-        // with the lock.
+        // Failures of the cache and the loader normally arrive as Outcome values. An error signal here means a problem
+        // with the lock, a cache that does not support retrieve(key), or a value that could not be copied.
         return Mono.defer(() -> locks.singleFlight(entry.lockKey(), waitOptions, lookup, this::loadUnderLock))
                 .contextWrite(ExpectedLockDeletionMarker::mark)
                 .map(this::useOutcomeOrLoadAlone)
@@ -151,7 +151,8 @@ final class SingleFlightCacheCall<T> {
     /**
      * Looks the entry up without loading it, and completes empty on a miss. On a hit, it emits an {@code Outcome} that
      * holds the value as an {@code onNext} signal, or holds an {@code onComplete} signal if the cached value is
-     * {@code null}. Fails if the cache does not support {@code retrieve(key)}.
+     * {@code null}. If the read fails, the {@code Outcome} holds an {@code onError} signal. The {@code Mono} itself
+     * fails if {@code retrieve(key)} throws, for example because the cache does not support that method.
      */
     private Mono<Outcome<T>> lookUpInCache() {
         return Mono.fromSupplier(() -> entry.cache().retrieve(entry.key()))

@@ -11,8 +11,8 @@ import org.springframework.util.ClassUtils;
 import org.springframework.util.ObjectUtils;
 
 /**
- * Wraps a cache so that only one caller at a time loads a missing entry. It is used for any cache whose class is not
- * exactly {@code RedisCache}.
+ * Wraps a cache so that only one caller at a time loads a missing entry. A plain {@code RedisCache} is normally
+ * wrapped in a {@link SingleFlightRedisCache} instead, even if the cache is transaction-aware.
  *
  * <p>This class extends {@link TransactionAwareCacheDecorator} only so that Actuator can find the cache inside, which
  * it does for no other decorator. The superclass's transaction handling is not used: every operation is passed to the
@@ -25,12 +25,13 @@ final class SingleFlightCacheDecorator extends TransactionAwareCacheDecorator {
     private final LoadInvalidatingCacheUpdater updater;
     private final Runnable onUnfixedKey;
     /**
-     * The cache that handles loads if the wrapped cache would only forward them to a plain {@code RedisCache}, as
-     * Spring's {@code TransactionAwareCacheDecorator} does. The field is {@code null} for any other wrapped cache.
+     * The cache that handles loads if the wrapped cache would only forward them to a plain {@code RedisCache}. Such a
+     * wrapped cache is a subclass of {@code TransactionAwareCacheDecorator} that does not override
+     * {@code retrieve(key, loader)}. The field is {@code null} for any other wrapped cache.
      *
-     * <p>This cache computes the Redis key at once, on the caller's thread. The wrapped cache would compute the key
-     * after the lock has been acquired, on another thread. A key that depends on a thread-local, such as a tenant,
-     * would then be wrong.
+     * <p>The cache in this field computes the Redis key at once, on the caller's thread. The wrapped cache would
+     * compute the key after the lock has been acquired, on another thread. A key that depends on a thread-local, such
+     * as a tenant, would then be wrong.
      */
     private final @Nullable SingleFlightRedisCache plainRedisCache;
 

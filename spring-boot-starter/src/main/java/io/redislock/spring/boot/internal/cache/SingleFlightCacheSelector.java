@@ -51,9 +51,9 @@ final class SingleFlightCacheSelector {
         Cache target = cache.getClass() == TransactionAwareCacheDecorator.class
                 ? ((TransactionAwareCacheDecorator) cache).getTargetCache() : cache;
         Runnable onUnfixedKey = named ? () -> { } : () -> warnOfThreadLocalKeys(name, target);
-        // Wrap the cache in a handwritten class, because a generated proxy could not intercept final methods. If the
-        // cache's class is exactly RedisCache, use a wrapper that extends RedisCache. Actuator chooses a cache's
-        // metrics by its class, and would otherwise not publish the Redis cache metrics.
+        // Wrap the cache in a handwritten class, because a generated proxy could not intercept final methods. Actuator
+        // chooses a cache's metrics by its class, so each wrapper extends a class that Actuator knows: RedisCache or
+        // TransactionAwareCacheDecorator.
         if (target.getClass() != RedisCache.class) {
             return new SingleFlightCacheDecorator(cache, loads, onUnfixedKey);
         }

@@ -26,12 +26,13 @@ import org.springframework.data.redis.connection.RedisConnectionFactory;
  * beans. So this class adds bean dependencies. Before Spring stops a bean, it stops all beans that depend on that bean,
  * whatever their phase.
  *
- * <p>This class makes the locks depend on the factories. It also makes the beans of step 1 depend on the locks, so that
- * Spring stops those beans first. Examples are a bean that injects the locks, and a message listener that calls a
- * {@code @Locked} service.
+ * <p>This class makes the locks depend on the factories, by way of the {@link LocksLifecycle} bean. It also makes the
+ * beans of step 1 depend on the locks, so that Spring stops those beans first.
  *
- * <p>This class does not simply make every bean depend on the locks. Spring would then stop every bean before the
- * locks, including the beans that the code under a lock still needs.
+ * <p>Step 1 covers the beans that inject the locks. It also covers some beans that use the locks indirectly, such as a
+ * message listener that calls a {@code @Locked} service. Normally such a bean must be in the same phase as the locks,
+ * and the code under a lock must not need it. Other beans are not moved ahead of the locks, because that code may still
+ * need them.
  *
  * @param locksBeanName the name of the locks bean
  */
@@ -43,8 +44,8 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
             "org.springframework.http.client.ReactorResourceFactory";
 
     /**
-     * Makes the {@code ReactiveRedisLocks} bean depend on its own Redis connection factory. Spring then stops that bean
-     * before the factory closes its connections.
+     * Makes the {@code ReactiveRedisLocks} bean depend on its own Redis connection factory, by way of the
+     * {@link LocksLifecycle} bean. Spring then stops the locks before the factory closes its connections.
      *
      * <p>Call this method at startup, because adding the dependency in {@link #stop()} could be too late. Spring calls
      * {@code stop()} in the first shutdown phase, but may stop another bean of that phase first. If the factory depends
@@ -150,10 +151,8 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
      */
     private List<String> orderLocksBeforeHttpResources(BeanDependencyGraph graph) {
         List<String> overtaken = new ArrayList<>(findBeansStoppedBeforeLocks(graph));
-        // Make the ReactiveRedisLocks bean depend on each ReactorResourceFactory (the owner of WebClient's
-        // connections), so that Spring stops ReactiveRedisLocks first. Skip the factories of other shutdown phases.
-        // Depending on a factory of an earlier phase would make ReactiveRedisLocks stop in that phase too, while other
-        // beans may still need locks.
+        // Skip the factories of other shutdown phases. Depending on a factory of an earlier phase would make
+        // ReactiveRedisLocks stop in that phase too, while other beans may still need locks.
         graph.findSingletonNames(ShutdownOrderRegistrar::isReactorResourceFactory).stream()
                 .filter(factory -> graph.lifecyclePhase(factory) == graph.lifecyclePhase(LocksLifecycle.BEAN_NAME))
                 .forEach(factory -> beans.registerDependentBean(factory, LocksLifecycle.BEAN_NAME));

@@ -53,10 +53,10 @@ final class LockReleaseDeferringContextElement extends AbstractCoroutineContextE
             public void subscribe(CoreSubscriber<? super Object> actual) {
                 LockReleaseDeferringContextElement element =
                         new LockReleaseDeferringContextElement(actual.currentContext());
-                // The lock must stay held while the coroutine runs, even after a cancel. The coroutine ensures this by
-                // registering with the lock as its first step. But a cancel could arrive just before the registration,
-                // and release the lock although the coroutine is about to run. An unconfined coroutine starts and
-                // registers inside subscribe(), so keep the lock held until subscribe() has returned.
+                // The lock must stay held while the coroutine runs, even after a cancel. updateThreadContext ensures
+                // this when the coroutine starts. But a cancel could arrive just before that call, and release the lock
+                // although the coroutine is about to run. An unconfined coroutine starts inside subscribe(), so keep
+                // the lock held until subscribe() has returned.
                 Disposable startupHold = element.holdScopeAndTrackCoroutine(WorkScope::deferRelease);
                 try {
                     coroutine.apply(caller.minusKey(Job.Key).plus(element)).subscribe(actual);
