@@ -35,7 +35,8 @@ public final class CrossProcessContentionState {
      * for this long, or has seen no sign of them for this long.
      *
      * <p>The constant has a second use. A process that takes a lock in a loop, and knows of no other process that wants
-     * it, checks at this interval whether other processes have begun to queue for it.
+     * it, checks at this interval whether other processes have begun to queue for it. If its callers keep the key
+     * in use without a break, it checks every 20 ms instead.
      */
     public static final long RETENTION_NANOS = ProcessQueueStore.RENEWAL_PERIOD.toNanos() / 4;
     private static final long TIME_SLICE_NANOS = Duration.ofMillis(20).toNanos();
@@ -63,7 +64,8 @@ public final class CrossProcessContentionState {
     /**
      * Decides when this process waits a moment before it acquires the key again. Without such pauses, a busy process
      * could starve clients that do not take turns with it, such as other lock libraries. The field is {@code null}
-     * until this process first releases the key while another of its callers is waiting.
+     * until this process first releases the key while another of its callers is waiting, and again once no caller here
+     * uses the key.
      */
     private @Nullable FairnessPauseSchedule pauseSchedule;
 
@@ -145,8 +147,9 @@ public final class CrossProcessContentionState {
     }
 
     /**
-     * Records that this process has acquired the lock. This starts a time slice, unless the lock was acquired within
-     * one. During a time slice, this process may acquire the lock again without queueing behind other processes.
+     * Records that this process has acquired the lock. This starts a time slice, a short period in which this process
+     * may acquire the lock again without queueing behind other processes. No new time slice starts if the attempt began
+     * during one and this process had not joined the queue.
      *
      * @param queued whether this process had joined the queue of processes that wait for the lock
      */
@@ -186,12 +189,12 @@ public final class CrossProcessContentionState {
     /**
      * Decides when this process leaves a key free for a moment, instead of passing the lock to its next caller.
      *
-     * <p>Processes normally take turns through a queue in Redis. Without the pause, clients outside that queue would
+     * <p>Processes normally take turns through a queue in Redis. Without the pause, clients outside that queue might
      * never get the key: other libraries, older versions of this one, or all other processes if the server cannot keep
      * a queue.
      *
-     * <p>The interval between pauses doubles as long as no other client takes the key during a pause. See rule 9 in the
-     * documentation of the package {@code waiting}.
+     * <p>The interval between pauses doubles, up to a limit, as long as no other client takes the key during a pause.
+     * See rule 9 in the documentation of the package {@code waiting}.
      */
     private static final class FairnessPauseSchedule {
 
@@ -199,11 +202,11 @@ public final class CrossProcessContentionState {
         private static final long MAX_INTERVAL_NANOS = ProcessQueueStore.RENEWAL_PERIOD.toNanos();
         /**
          * Extra time for competitors with a slow connection to acquire the key while this process pauses to give them a
-         * chance. The pause lasts one Redis round trip plus this time.
+         * chance. The pause normally lasts one Redis round trip plus this time.
          *
-         * <p>Keep this value under half of {@code TIME_SLICE_NANOS}. A competitor that acquires the key in a loop gives
-         * it up after that time. If the pause lasted longer, this process would find the key free again. It would
-         * wrongly conclude that no other client wants the key, and would pause less often.
+         * <p>Keep this value under half of {@code TIME_SLICE_NANOS}, the length of a process's turn with the key.
+         * Otherwise a competitor's whole turn could fit into the pause, and this process would find the key free again.
+         * It would wrongly conclude that no other client wants the key, and would pause less often.
          */
         private static final long LATENCY_ALLOWANCE_NANOS = TIME_SLICE_NANOS * 2 / 5;
 

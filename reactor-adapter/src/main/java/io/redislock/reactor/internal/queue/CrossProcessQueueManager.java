@@ -114,9 +114,8 @@ public final class CrossProcessQueueManager {
         // The last queue command failed, so use no queue until a test command succeeds. Start the next backoff pause
         // before sending the test, so that other callers do not send tests too.
         failureBackoff.onFailure();
-        // A command for the queue of waiting processes has failed, perhaps because an ACL denied it. Test whether such
-        // commands work again, by renewing the expiry of the queue's tail key. Every test for this lock uses that same
-        // key, so repeated denials add only one entry to Redis's ACL LOG.
+        // Test whether queue commands work again, by renewing the expiry of the queue's tail key. Every test for this
+        // lock uses that same key. So if an ACL denies the tests, they do not fill Redis's ACL LOG.
         // The calling thread may hold a Java monitor, under which no command should be sent. So the timer thread sends
         // the test.
         time.schedule(() -> queue.renewIfExists(tailKey(key))

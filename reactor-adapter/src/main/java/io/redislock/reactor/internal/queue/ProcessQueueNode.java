@@ -159,9 +159,8 @@ public final class ProcessQueueNode {
     public void rereadPredecessorUnlessThrottled() {
         synchronized (this) {
             if (unchangedReads >= MAX_IMMEDIATE_READS) {
-                // This process is queued for a lock, and rereads the Redis key of the preceding process after each
-                // change notification. Too many recent reads have shown no change, so the notifications are probably
-                // false. Ignore this notification to avoid a busy loop; a timer still polls the key.
+                // Too many recent reads of the predecessor's key have shown no change, so Redis's change notifications
+                // are probably false. Ignore this notification to avoid a busy loop; a timer still polls the key.
                 return;
             }
         }
@@ -263,8 +262,8 @@ public final class ProcessQueueNode {
         Mono.whenDelayError(
                         store.setAndNotify(CrossProcessQueueManager.nodeKey(key, id),
                                 predecessorId == null ? PASSED : predecessorId),
-                        // This process is leaving the queue. The tail key holds the ID of the queue's last entry. If
-                        // that is still the departing entry, there are three cases:
+                        // The tail key holds the ID of the queue's last entry. If that is still the departing entry,
+                        // there are three cases:
                         // - Another entry waits ahead. Store that entry's ID, so that newcomers wait behind it.
                         // - The queue is now empty. Normally leave the tail key to expire. Until then, it shows that
                         //   several processes compete for the lock.

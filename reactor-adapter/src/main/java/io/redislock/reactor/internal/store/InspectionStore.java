@@ -25,7 +25,7 @@ public interface InspectionStore {
     /**
      * Stores {@code text}, a description of who holds the lock, under a separate Redis key.
      *
-     * @param owner the token that is stored in the lock's key to identify the holder
+     * @param owner the value that is stored in the lock's key to identify the holder
      * @param lifeMillis the time after which the description expires, or zero to delete the description instead
      */
     Mono<Void> setHolderNote(LockKey key, String owner, String text, long lifeMillis, Duration timeout);

@@ -14,11 +14,11 @@ import reactor.core.Disposables;
 /**
  * Tells this process through Pub/Sub when a Redis key changes, as a substitute for client tracking. Each key has its
  * own channel. This process subscribes when it finds the key busy, for example when it tries to acquire a lock that is
- * held.
+ * held. Each instance manages the subscriptions of one connection.
  *
  * <p>Processes that wait for the same lock form a queue, and only the first in line needs to hear of each release. That
  * process reacts to a message by trying to acquire the lock. A process further back makes no attempt, so messages to it
- * are wasted. A process therefore unsubscribes when it receives two messages without having tried for the lock in
+ * are wasted. A process therefore unsubscribes when it receives two messages without having found the key busy in
  * between.
  *
  * <p>A subscription goes through these states:
@@ -183,9 +183,6 @@ public final class KeyChangeSubscriptions {
      * @param isOwnChange whether this process made the change
      */
     public void reportChangeOrUnsubscribe(String key, boolean isOwnChange) {
-        // A process that is trying to get a lock reacts to each Pub/Sub message by checking the lock's key. If this
-        // process has found the key busy since the previous message, it is still trying, so wake its waiting callers.
-        // Otherwise it has stopped trying, and further messages would be wasted, so unsubscribe.
         if (!isOwnChange && tryClearBusySinceMessage(key)) {
             watcher.changed(key);
         } else if (!isOwnChange || !watcher.isAwaited(key)) {
@@ -261,9 +258,6 @@ public final class KeyChangeSubscriptions {
     private void unsubscribeIdleKeys() {
         List<String> idle;
         synchronized (this) {
-            // Each process in the queue for a lock has a Redis key of its own, and subscribes to the key of the process
-            // ahead of it. The sweep below does not end such a subscription while it is in use. The waiting process
-            // reads that key regularly, and each read updates lastReadNanos.
             long now = time.nanoTime();
             idle = byKey.entrySet().stream()
                     .filter(each -> now - each.getValue().lastReadNanos > ProcessQueueStore.KEY_LIFETIME.toNanos())

@@ -32,16 +32,17 @@ public interface InlineOrOffloadExecutor extends Executor {
     }
 
     /**
-     * Runs application code on another thread, for when {@link #tryRunOnCurrentThread} has returned false. Tasks start
-     * in the order of submission. The default implementation has no other thread, and runs the code directly.
+     * Runs application code on another thread, for when {@link #tryRunOnCurrentThread} has returned false. Tasks
+     * normally start in the order of submission. The default implementation has no other thread, and runs the code
+     * directly.
      */
     default void runOnOtherThread(Runnable code) {
         code.run();
     }
 
     /**
-     * Runs one of the application's handlers for a lost lock. The handler is not queued behind other application code,
-     * not even behind another slow handler.
+     * Runs one of the application's handlers for a lost lock. The handler is queued only behind other such handlers,
+     * and a slow handler normally delays it by just a few milliseconds.
      */
     default void offloadLossHandler(Runnable handler) {
         handler.run();

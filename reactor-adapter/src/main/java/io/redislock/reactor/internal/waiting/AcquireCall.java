@@ -242,8 +242,8 @@ abstract class AcquireCall {
     void signalUnavailable(Throwable reason) {
         Throwable failure = Unavailable.unavailable(key, reason);
         dispatchSignal(() -> {
-            // Record the failure as an outage, and choose which kind of success will end that outage.
-            // - If the failure has no cause, any reply to an attempt to acquire a lock ends the outage.
+            // A StoreFailure is recorded as an outage. Choose which kind of success will end that outage.
+            // - If the failure has no cause, even the reply "busy" normally ends the outage.
             // - If the failure has a cause, only a successful write ends the outage. The cause is not inspected, so
             //   assume the worst: an error reply such as "out of memory". A Redis that is out of memory can still reply
             //   that a lock is busy, so such a reply would not prove recovery.

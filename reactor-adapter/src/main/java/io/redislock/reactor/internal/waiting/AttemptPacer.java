@@ -8,10 +8,10 @@ import org.jspecify.annotations.Nullable;
 /**
  * Decides when this process tries again to acquire a busy key. It sends no commands itself. Not thread-safe.
  *
- * <p>The process tries again only after one of these events (rule 3 in the package's documentation):
+ * <p>The process normally tries again only after one of these events (rule 3 in the package's documentation):
  * <ul>
  *   <li>A waiting call's retry delay ends. Only this case counts against the call's limit on retries.
- *   <li>This process sends a release of the key.
+ *   <li>This process sends a release of the key, or loses its own lease on the key.
  *   <li>The key changes. {@link KeyChangeBackoff} may add a short delay.
  *   <li>The holder's lease expires. The process waits one more millisecond.
  * </ul>
@@ -165,11 +165,11 @@ final class AttemptPacer {
     }
 
     /**
-     * Enforces a pause between attempts to acquire a busy lock that are triggered by Redis's change notifications.
+     * Limits how soon a change notification from Redis may trigger another attempt to acquire a busy lock.
      *
      * <p>When its client tracking table overflows, Redis reports changes that did not happen, which could cause a flood
-     * of attempts. So the pause grows whenever such an attempt finds the same holder as before. A new holder resets the
-     * pause.
+     * of attempts. So the pause between attempts grows whenever such an attempt finds the same holder as before. A new
+     * holder resets the pause.
      */
     private static final class KeyChangeBackoff {
 

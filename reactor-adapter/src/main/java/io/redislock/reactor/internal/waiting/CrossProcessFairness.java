@@ -168,8 +168,8 @@ final class CrossProcessFairness {
 
     void recordAcquisitionAndLeaveQueue(Waiter waiter, long attemptNanos, boolean roomLeft, long now) {
         if (!waiter.sharing().isShared()) {
-            // A waiting writer may store a placeholder in the lock's key to keep new readers out. Acquiring the lock
-            // has overwritten the key, including that placeholder, so no command is needed to remove it.
+            // A waiting writer may store a mark in the lock's key to keep new readers out. Acquiring the lock has
+            // overwritten the key, including that mark, so no command is needed to remove it.
             writerMark = null;
         }
         entry.turn.recordAcquisitionAndStartTimeSlice(isQueued(), attemptNanos, roomLeft, now);
@@ -187,8 +187,8 @@ final class CrossProcessFairness {
             onWriterBlockedByReaders(waiter);
         } else if (!waiter.sharing().isShared() && writerMark != null
                 && !writerMark.wasSetAfter(pacer.lastAttemptNanos())) {
-            // Forget the marker that this process put in the key to keep new readers out. The reply shows that another
-            // writer has acquired the key, which overwrote the marker.
+            // Forget the mark that this process put in the key to keep new readers out. The reply shows that another
+            // writer has acquired the key, which overwrote the mark.
             writerMark = null;
         }
         if (!pacer.wasAttemptedWhileHeldLocally()) {

@@ -23,12 +23,13 @@ import java.time.Duration;
  * waiter stays in the state {@code AWAITING} until this class answers with the lock, "busy" or an error. After "busy",
  * the waiter sleeps until it needs the next answer, or gives up if it has no time or retries left.
  *
- * <p>A waiter should not hear "busy" about a key that it could have had. So this class reports "busy" only in these
- * cases:
+ * <p>A waiter should not hear "busy" about a key that it could have had. So this class normally reports "busy" only in
+ * these cases:
  * <ul>
  * <li>This process holds the key.
  * <li>Another waiter is ahead in line.
  * <li>Redis has replied "busy" since the waiter arrived.
+ * <li>This process is letting other processes go first, and the waiter has time and retries left.
  * </ul>
  *
  * <p>After each event, the key's {@link LockEntry} calls {@link #runDueActions} while holding its monitor. So this
@@ -205,7 +206,7 @@ final class KeyWaiters {
             return now;
         }
         if (pacer.isRetryDue(first)) {
-            // A waiting call's retry delay has elapsed, so discard the remembered "busy" reply from Redis. Otherwise
+            // A waiting call is due to try for the key, so discard the remembered "busy" reply from Redis. Otherwise
             // that reply would postpone the next attempt until the key changes or expires. If other processes are
             // queued ahead for the key, the attempt is then sent as soon as they have had their turn.
             pacer.onKeyMayBeFree();
@@ -247,14 +248,14 @@ final class KeyWaiters {
 
     /**
      * Returns whether a waiting call can sleep through its retries, because they would send nothing to Redis. That
-     * requires both of these conditions:
+     * requires all of these conditions:
      * <ul>
+     * <li>The call has no limit on retries. A call with such a limit must wake up to count them.
      * <li>Change notifications are active for the key, so this process need not poll.
      * <li>Another call in this process holds the key or is ahead in line.
      * </ul>
      */
     private boolean canSkipRetries(Waiter waiter) {
-        // A call with a limit on retries must always wake up for them, because it has to count them.
         return waiter.options.maxRetries() == Long.MAX_VALUE && entry.isWatched()
                 && (waiter != waiters.first() || holders.isBusyFor(waiter));
     }
@@ -447,7 +448,8 @@ final class KeyWaiters {
 
     /**
      * Gives up an acquire command that has timed out, so that the next one can be sent. Also releases the key, which
-     * the command may have acquired. Called only when a late reply can no longer arrive.
+     * the command may have acquired. Called only once the release can no longer overtake that command. A reply that
+     * still arrives afterwards is ignored.
      */
     void endAndReleaseTimedOutAttempt(Attempt attempt, long now) {
         if (attempt == attemptTracker.currentAttempt()) {
