@@ -32,8 +32,8 @@ public final class HolderNoteWriter {
     static final Duration MIN_HOLD_TIME = Duration.ofSeconds(1);
 
     /**
-     * This writer stops creating notes once it has this many. A note is an extra Redis key that tells operators who
-     * holds a lock.
+     * This writer normally stops creating notes once it has this many. A note is an extra Redis key that tells
+     * operators who holds a lock.
      */
     private static final int MAX_NOTES = 1_000;
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.holding.HolderNotes");
@@ -56,15 +56,15 @@ public final class HolderNoteWriter {
      * exists already, it is written again only if it would expire before the lease does.
      */
     void writeOrRefresh(HeldLeaseState held) {
-        // Allow twice as many notes (Redis keys that name a lock's holder) if this lock only marks an elected leader.
-        // The leader then gets its note even when ordinary locks have used up the normal limit.
+        // Allow twice as many notes if only an elected leader (whileLeader) uses this lock. The leader then gets its
+        // note even when ordinary locks have used up the normal limit.
         StoredNote note = getOrCreateNote(held, held.holders().isLeaderTermWithoutJobs() ? 2 * MAX_NOTES : MAX_NOTES);
         if (note == null) {
             return;
         }
         note.extendToCover(held.lease().remaining());
-        // If another thread has ended the lease meanwhile, delete the Redis key that names the holder. The other
-        // thread's cleanup may have run before the write above.
+        // If another thread has ended the lease meanwhile, delete the note. The other thread's cleanup may have run
+        // before the write above.
         if (!held.lease().isHeld()) {
             stopTrackingNote(held);
             note.writeWithTtl(Duration.ZERO);

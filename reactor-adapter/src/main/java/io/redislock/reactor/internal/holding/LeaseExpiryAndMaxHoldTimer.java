@@ -106,7 +106,7 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
      * extra time after the release. The key stays until both have passed.
      */
     Duration keyLifetimeAfterRelease() {
-        // The lock never reached the application, so there is no reason to keep its key.
+        // If the lock never reached the application, there is no reason to keep its key.
         if (!used) {
             return Duration.ZERO;
         }

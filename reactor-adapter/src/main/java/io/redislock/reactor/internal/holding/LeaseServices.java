@@ -115,7 +115,7 @@ public final class LeaseServices {
      * Keeps an earlier release of this key and value from being sent again after a failover. The application is locking
      * the key with the same value again, so the repeated release would delete its new lock.
      *
-     * <p>Call this method twice for each acquisition or extension:
+     * <p>Call this method twice for each acquisition or extension whose value the application supplies:
      * <ul>
      *   <li>Before sending the command, so that no repeated release is sent right behind it.
      *   <li>After the reply. A release is recorded for repeating only once Redis answers it, which may happen after the

@@ -13,8 +13,8 @@ public interface LocalWaitersLeaseListener {
     void handOffOrRelease(HolderRelease release);
 
     /**
-     * Reports that the lease's release has just been sent. An attempt to acquire the key that is sent from now on runs
-     * after that release.
+     * Reports that the lease's release has just been sent. An attempt to acquire the key that is sent from now on
+     * normally runs after that release.
      */
     void onReleaseSent(HeldLease lease);
 

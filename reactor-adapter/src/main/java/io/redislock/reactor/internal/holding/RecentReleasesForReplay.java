@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  * and repeats the release if the old holder is still there.
  *
  * <p>A reconnect marks releases as <i>due</i>, which means waiting for that check. Due releases are checked in batches,
- * newest first. Failed checks are retried last, so that an unreadable key holds up no other key.
+ * newest first. Failed checks are normally retried last, so that an unreadable key holds up no other key.
  *
  * <p>The replica may be behind by any number of writes, and so may still have any earlier holder of a key. The list
  * therefore keeps every release of a key, even one that found the key absent.
@@ -123,7 +123,7 @@ final class RecentReleasesForReplay {
      *
      * @param passNumber identifies the pass that this batch is part of
      * @param releasesByKey the keys to read, each with the releases to check
-     * @param nextCursor the position in the list of recent releases at which the next batch starts
+     * @param nextCursor the position in the list of recent releases after which the next batch starts
      */
     record KeyBatchToCheck(long passNumber, Map<LockKey, List<Entry>> releasesByKey, long nextCursor) {
     }
@@ -136,8 +136,8 @@ final class RecentReleasesForReplay {
     private int bytes;
     /**
      * An artificial clock, in nanoseconds, by which recorded releases age until they are dropped. It advances only when
-     * a release is added, and by one second at most. Releases therefore survive a long outage. Guarded by this object's
-     * monitor.
+     * a release is added, and by one second at most. Releases therefore survive a long outage. The clock advances by at
+     * least one nanosecond, so that each release gets a unique position in the list. Guarded by this object's monitor.
      */
     private long position;
     /** The time at which the latest release was added. Guarded by this object's monitor. */
@@ -202,9 +202,8 @@ final class RecentReleasesForReplay {
         // would pile up. When that slowdown ended, checking the whole pile would use up the application's request
         // quota.
         if (oldest.dueForCheck && !oldest.isObsolete(now) && !rateLimited.getAsBoolean()) {
-            // A failover may have undone this release, and the library has yet to check that in Redis. So keep the
-            // record of the release, unless the records exceed their size limit. In that case, make room for newer
-            // releases, which the next failover could undo. At worst, the forgotten key stays locked until it expires.
+            // Above the higher size limit, drop even an unchecked release. That makes room for newer releases, which
+            // the next failover could undo. At worst, the forgotten key stays locked until it expires.
             return bytes > MAX_BYTES_WHILE_DUE;
         }
         return bytes > MAX_BYTES || position - oldest.position > RETENTION_NANOS;

@@ -21,7 +21,7 @@ import reactor.util.context.ContextView;
  * <i>open</i> until it ends, and the last holder to end releases the key.
  *
  * <p>An outer call emits its result without waiting for its reentrant calls to end. Waiting would delay the result, and
- * could even deadlock. For example, a {@code withLock} may acquire the same lock again and return that
+ * could even deadlock. For example, the work of a {@code withLock} may acquire the same lock again and return that
  * {@code RedisLock} as its result. The {@code withLock} would wait for the application to release that lock, while the
  * application would still be waiting to receive it.
  *
@@ -138,7 +138,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
 
     /**
      * Returns whether only the work of {@code whileLeader} uses this lease, and no reentrant call (a "job") shares it.
-     * Closing does not wait for such work to finish, because a leader normally runs until it is cancelled.
+     * The first phase of closing does not wait for such work to finish, because a leader normally runs until it is
+     * cancelled.
      */
     boolean isLeaderTermWithoutJobs() {
         return firstHolder.isLeaderTerm() && !hasOpenHolderMatching(holder -> !holder.isLeaderTerm());
@@ -278,8 +279,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         }
 
         /**
-         * Keeps shutdown from cancelling a {@code whileLeader} task until the given release has ended. This applies
-         * only to locks that were taken inside such a task.
+         * Keeps shutdown from cancelling a {@code whileLeader} task until the given release has ended, or until the
+         * drain timeout has passed. This applies only to locks that were taken inside such a task.
          *
          * <p>A {@code withLock} inside the task emits its result only after releasing its lock. If shutdown cancelled
          * the task during that release, the result of the finished work would be lost.

@@ -103,7 +103,7 @@ final class ReleaseReplayPacer {
         roundFailed = true;
         // Record whether Redis sent an error reply that the library does not recognize, because such a reply may
         // indicate a rate limit. After an unrecognized error, the library cannot tell whether the command ran, so
-        // outcomeUnknown() is true. That method is true after a timeout as well, so rule out timeouts.
+        // outcomeUnknown() is true. That method can be true after a timeout as well, so rule out timeouts.
         unfamiliarError |= failure instanceof StoreFailure reply && !reply.isTimeout() && reply.outcomeUnknown();
     }
 

@@ -33,8 +33,8 @@ import org.jspecify.annotations.Nullable;
  * </ol>
  *
  * <p>A busy application can add more than twenty releases a second to a queue. To keep up, a queue sends one extra
- * retry for every two locks that their holders release successfully. These extra retries cannot flood the server. Each
- * of those locks first had to be acquired within the quota, so a low quota means few extra retries.
+ * retry for every two locks that their holders release without queueing. These extra retries cannot flood the server.
+ * Each of those locks first had to be acquired within the quota, so a low quota means few extra retries.
  */
 final class ReleaseRetryThrottle {
 
@@ -143,7 +143,8 @@ final class ReleaseRetryThrottle {
     }
 
     /**
-     * Counts a successful lock release on this server, which lets the library retry failed releases sooner.
+     * Counts a successful release by a lock holder on this server, which lets the library retry rejected releases
+     * sooner.
      *
      * <p>A server that is over its request quota rejects releases. This process queues them, in one queue for each
      * error text, and retries them slowly. A busy application could fill the queues faster than they empty. So each
@@ -197,7 +198,8 @@ final class ReleaseRetryThrottle {
                     waitingByPriority.clear();
                 // Queued releases normally go out slowly, so that a rate-limited server has room for new lock calls.
                 // But send the next one at once if this one was useful (it freed a key), or if the ReactiveRedisLocks
-                // is closed and takes no new calls.
+                // is closed and takes no new calls. Releases that free a key cannot flood the server, because its quota
+                // also limits how many keys are acquired.
                 } else if (freedKey || shutdown.isClosed()) {
                     dispatchNextRelease();
                 }
@@ -216,9 +218,9 @@ final class ReleaseRetryThrottle {
          * Speeds up the retries in this queue, which holds releases that a server has rejected, for example because of
          * a quota.
          *
-         * <p>This method is called whenever that server accepts a release that was not queued. Every second call
-         * retries one queued release immediately. With only its slow, timed retries, the queue would keep growing in a
-         * busy application.
+         * <p>This method is called whenever that server accepts a lock holder's release that was not queued. Every
+         * second call retries one queued release immediately. With only its slow, timed retries, the queue would keep
+         * growing in a busy application.
          */
         private void addCreditAndDispatchIfEarned() {
             if (++unthrottledReleases % HOLDER_RELEASES_PER_TOKEN == 0) {

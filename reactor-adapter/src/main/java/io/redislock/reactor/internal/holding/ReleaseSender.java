@@ -36,7 +36,8 @@ import reactor.util.context.ContextView;
  * <ul>
  *   <li>An acquire command that was delayed, for example on the old socket after a reconnect, can run after the release
  *       and take the key again. If that is possible, this class repeats the release a little later.
- *   <li>A failover can undo the release. Each release is recorded, so that {@link FailoverReleaseReplay} can repeat it.
+ *   <li>A failover can undo the release. Releases are normally recorded, so that {@link FailoverReleaseReplay} can
+ *       repeat them.
  * </ul>
  */
 public final class ReleaseSender {
@@ -54,13 +55,13 @@ public final class ReleaseSender {
         /**
          * The key belonged to another holder, so the lock had been lost before the release.
          *
-         * <p>If the release was sent more than once, the outcome is {@link #UNCONFIRMED} instead. The first send may
-         * have freed the key normally, and the other holder may have acquired it only afterward.
+         * <p>If an earlier send of this release may have run, the outcome is {@link #UNCONFIRMED} instead. That send
+         * may have freed the key normally, and the other holder may have acquired it only afterward.
          */
         OTHER(LockLoss.TAKEN_OVER),
         /**
-         * The key was no longer ours, but the release had been sent more than once. Either an earlier send deleted the
-         * key, or the lock had been lost. The library cannot tell which.
+         * The key was no longer ours, but that proves no loss. Normally this means that the release was sent more than
+         * once. The library then cannot tell whether an earlier send deleted the key, or the lock had been lost.
          */
         UNCONFIRMED(null),
         /** Redis did not confirm the release in time. */
@@ -206,7 +207,7 @@ public final class ReleaseSender {
         }
     }
 
-    /** The release of one key, which is retried until Redis replies or the key has expired. */
+    /** The release of one key, which is retried until Redis confirms that it ran, or until the key has expired. */
     final class RetryingRelease extends ShutdownPhaseTracker.PendingOperation
             implements CoreSubscriber<Answer<OwnedReply>>, ReleaseRetryThrottle.ThrottledRelease {
 

@@ -16,6 +16,7 @@ import reactor.core.publisher.Mono;
 
 /**
  * Waits until the required replicas have acknowledged an acquisition or extension that the primary has just confirmed.
+ * If the options require all connected replicas and none is connected, the wait succeeds and the listeners are told.
  */
 public record ReplicaWait(LockStore store, CallbackThreadChooser signals, OwnedKey ownedKey,
         Supplier<Duration> timeLeft) {

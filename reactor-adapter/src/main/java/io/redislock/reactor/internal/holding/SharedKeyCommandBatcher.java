@@ -42,19 +42,18 @@ import reactor.util.context.Context;
  * <ul>
  *   <li>A batch with a release or an attempt is sent when the event loop finishes its current iteration. If the event
  *       loop is blocked, a timer sends the batch after 1% of the command timeout.
- *   <li>A batch with only renewals waits for 1% of the command timeout. The renewals of a key fall due together, but a
- *       timer thread submits them one by one. Without the wait, the first would be sent before the others could join
- *       it.
+ *   <li>A batch with only renewals waits for 1% of their timeout. The renewals of a key fall due together, but a timer
+ *       thread submits them one by one. Without the wait, the first would be sent before the others could join it.
  *   <li>Any batch is sent early if the next command for its key cannot join it, for example because the batch is full.
  * </ul>
  *
  * <p>Attempts with a fencing token, the application's calls of {@code extend}, and all Redlock commands are never
  * batched.
  *
- * <p>During a lock's minimum hold time ({@code holdAtLeast}), its renewals must be cancellable. They are therefore sent
- * on their own, because the {@link LockStore} cannot cancel one command of a batch. Cancelling matters when the holder
- * releases the lock early. Such a release keeps the lease, and sets it to expire at the end of the minimum hold time. A
- * pending renewal that ran afterward would extend the lease again, and keep the lock taken for too long.
+ * <p>With {@code holdAtLeast} or {@code holdAfter}, a release may keep the lease and only set its expiry. A pending
+ * renewal that ran afterward would extend the lease again, and keep the lock taken for too long. So the release must be
+ * able to cancel that renewal, but the {@link LockStore} cannot cancel one command of a batch. As long as a release
+ * would keep the lease, renewals are therefore sent on their own.
  */
 final class SharedKeyCommandBatcher {
 

@@ -48,8 +48,9 @@ public final class LocalHoldInspectorAndRevoker {
     }
 
     /**
-     * Revokes every lease that this instance holds on the key, and returns whether any lease was revoked. If the
-     * caller's context has a {@link TimeUntilFreeAfterRevoke}, records there when the leases expire.
+     * Revokes every lease that this instance holds on the key, and returns whether any lease was revoked. A lease that
+     * was revoked earlier and is still held counts too. If the caller's context has a {@link TimeUntilFreeAfterRevoke},
+     * records there when the leases expire.
      */
     public boolean revoke(LockKey key, ContextView caller) {
         boolean anyRevoked = false;

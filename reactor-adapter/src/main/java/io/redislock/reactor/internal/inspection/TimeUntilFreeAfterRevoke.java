@@ -16,8 +16,9 @@ public final class TimeUntilFreeAfterRevoke {
     private volatile @Nullable Duration timeUntilFree;
 
     /**
-     * Returns the time from the call of {@code revoke} until the revoked lock expires in Redis. If the call revoked
-     * several holders, returns the longest of their times. Returns empty if it revoked none.
+     * Returns the time from the call of {@code revoke} until the revoked lock expires in Redis, unless it is renewed or
+     * deleted first. If the call revoked several holders, returns the longest of their times. Returns empty if it
+     * revoked none.
      */
     public Optional<Duration> timeUntilFree() {
         return Optional.ofNullable(timeUntilFree);

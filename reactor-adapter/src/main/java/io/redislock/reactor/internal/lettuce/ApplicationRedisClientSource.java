@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
 public interface ApplicationRedisClientSource {
 
     /**
-     * An internal interface of the {@code ReactiveRedisLocks} builder. It lets the Spring Boot starter pass in a
+     * An internal interface of the {@code ReactiveRedisLocks} builder. It lets the Spring Boot starter pass in an
      * {@link ApplicationRedisClientSource} without a public builder method.
      */
     interface ClientSourceSetter {

@@ -19,7 +19,7 @@ import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
 
 /**
- * Opens the library's connections to Redis when the application may replace its Lettuce client at runtime. A
+ * Opens the library's connections to Redis when the application may replace its Lettuce client at runtime. An
  * {@link ApplicationRedisClientSource} supplies the application's current client. The Spring Boot starter uses this
  * class, so that the locks survive a restart of the connection factory.
  *

@@ -44,10 +44,10 @@ final class ClientSwitchingConnections implements Connections {
 
     /**
      * How long the library waits for the application to replace its Lettuce client, for example while Spring's
-     * connection factory restarts. Only after this time do calls fail, or is anything logged.
+     * connection factory restarts. Normally, calls fail and warnings are logged only after this time.
      *
-     * <p>The same duration has two more uses. It limits each step of closing the old connections, and it is the usual
-     * interval between checks for a new client.
+     * <p>The same duration also limits each step of closing the old connections, and the pause between attempts to
+     * connect. It is the usual interval between checks for a new client, too.
      */
     private static final Duration GRACE_PERIOD = Duration.ofSeconds(1);
 
@@ -162,8 +162,8 @@ final class ClientSwitchingConnections implements Connections {
         placeholder.server().forgetFailure();
         route = next;
         ClientConnections last = lastOpened;
-        // Close the old connections and open the new ones on the timer thread, because the caller may be inside one of
-        // the library's synchronized blocks.
+        // Move to the timer thread before closing the old connections and opening the new ones, because the caller may
+        // be inside one of the library's synchronized blocks.
         TimeSource.SYSTEM.schedule(() -> {
             // The old connections are closed first, so that none of their replies arrives after a reply on the new
             // connections.
