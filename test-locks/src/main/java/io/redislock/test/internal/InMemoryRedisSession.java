@@ -113,9 +113,8 @@ public class InMemoryRedisSession {
     }
 
     /**
-     * Models {@code GET}. For a read lock or a semaphore, the result differs from that of a real Redis. There, the
-     * key's value is a header that names the kind of lock, followed by the list of holders. This model returns only the
-     * header.
+     * Models {@code GET}. In a real Redis, the value of a read lock or a semaphore is a header that names the kind of
+     * lock, followed by the list of holders. This model returns only the header.
      */
     public Optional<String> get(String key) {
         return Optional.ofNullable(readAndTrack(key)).map(Entry::value);

@@ -22,8 +22,8 @@ import reactor.core.publisher.Sinks;
 /**
  * One run of a {@code @Locked} method that a coroutine has called. The lock and the other advice work with publishers,
  * so the method runs in a new coroutine that is not a child of the caller's job. This class makes that coroutine behave
- * like a child: it runs the method in the caller's coroutine context, and makes the caller's job wait until the method
- * has ended.
+ * like a child: it runs the method in the caller's coroutine context, and normally makes the caller's job wait until
+ * the method has ended.
  */
 public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
 

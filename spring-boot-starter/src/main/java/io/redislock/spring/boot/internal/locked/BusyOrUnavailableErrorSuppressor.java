@@ -54,9 +54,8 @@ final class BusyOrUnavailableErrorSuppressor {
      */
     Function<ContextView, Predicate<Throwable>> createSuppressedErrorPredicateFactory() {
         boolean calledByScheduler = scheduled && isCalledByScheduler();
-        // Hide repeated "Redis is unavailable" errors only if Spring's @Scheduled support both called the locked method
-        // and subscribed to its result. Spring would merely log those errors. Any other caller or subscriber may need
-        // them to trigger a fallback or a retry.
+        // Spring's scheduler would merely log repeated "Redis is unavailable" errors, so they can be hidden from it.
+        // Any other caller or subscriber may need them to trigger a fallback or a retry.
         return context -> calledByScheduler && isCalledByScheduler()
                 ? busy().or(unavailable().and(error -> trySuppressRepeatedError(error, context)))
                 : busy();

@@ -90,7 +90,8 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
 
     /**
      * Returns whether a null value seems to have been concatenated into the key: the key contains "null", but no string
-     * in the arguments does. The text has to be searched because SpEL never passes a null to {@link #convertValue}.
+     * in the arguments that the expression has read does. The text has to be searched because SpEL concatenates a null
+     * without calling {@link #convertValue}.
      */
     boolean keyContainsNullValue(String key) {
         return key.contains("null") && reachableObjects().noneMatch(value ->
@@ -173,8 +174,8 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
      * {@link KotlinValueClassKeyInspector} explains why such a key is a mistake.
      */
     List<Field> findBoxedValueClassFields(List<String> keys) {
-        // The code below searches the locked method's arguments for Kotlin value classes that appear in a lock key.
-        // Most calls can skip that search. It is needed only in two cases:
+        // Most calls can skip the search through the values that the key expression has used. The search runs only in
+        // two cases:
         // - SpEL has converted a value class to text while it built a key.
         // - A key contains a parenthesis, as in "AccountId(v=7)". This catches a key expression that calls toString()
         //   itself, so that SpEL has nothing to convert.

@@ -36,8 +36,8 @@ record KotlinValueClassKeyInspector(Object box) {
     }
 
     /**
-     * Returns the field that holds the value inside this Kotlin value class. Returns nothing if the object and its
-     * value have the same {@code toString()}, because they then give the same lock key.
+     * Returns the field that holds the value inside the box. Returns nothing if the box and its value have the same
+     * {@code toString()}, because they then give the same lock key.
      */
     Stream<Field> fieldsWithDifferentToString() {
         return Stream.of(box.getClass().getDeclaredFields())

@@ -47,7 +47,7 @@ final class LazyLocksBeanLookup {
 
     /**
      * Creates the lookup. The constructor must run on the thread that starts the application, because it records the
-     * current thread as the only one that may block to create the locks bean.
+     * current thread as the only caller that may block to create the locks bean.
      */
     LazyLocksBeanLookup(Supplier<ReactiveRedisLocks> beanSupplier) {
         this.beanSupplier = beanSupplier;
@@ -87,7 +87,7 @@ final class LazyLocksBeanLookup {
     /**
      * Delays the subscription to {@code call} until the {@link ReactiveRedisLocks} bean is available. During startup,
      * that bean may not exist yet, and creating it would block the subscribing thread, which may be an event loop.
-     * After startup, there is no delay.
+     * There is no delay after startup, or on the startup thread, which may block.
      */
     <T> Flux<T> deferUntilBeanAvailable(Flux<T> call) {
         return startupThread == null ? call : Flux.defer(() -> canLookUpOnCurrentThread() ? call

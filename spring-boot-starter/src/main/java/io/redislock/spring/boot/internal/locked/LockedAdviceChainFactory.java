@@ -24,7 +24,7 @@ import org.springframework.aop.interceptor.ExposeInvocationInterceptor;
 
 /**
  * Builds the advice chains of a proxy with {@link Locked} or transactional methods, without changing the proxy's
- * advisors. It makes two changes to the chains that Spring would build:
+ * advisors. It makes two main changes to the chains that Spring would build:
  * <ul>
  * <li>It wraps transaction advice in a {@link LockHoldingTransactionInterceptor}, which keeps a lock held until the
  *     transaction has ended.

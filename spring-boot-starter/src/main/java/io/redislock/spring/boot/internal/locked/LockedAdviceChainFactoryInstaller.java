@@ -11,8 +11,9 @@ import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostP
 import org.springframework.core.Ordered;
 
 /**
- * A post-processor that installs {@link LockedAdviceChainFactory} in every proxy that has locks or transactions. That
- * factory wraps Spring's transaction advice, so that a lock is held until a transaction under it has ended.
+ * A post-processor that installs {@link LockedAdviceChainFactory} in every proxy that has locks or transactions, unless
+ * the proxy is frozen. That factory wraps Spring's transaction advice, so that a lock is held until a transaction under
+ * it has ended.
  *
  * <p>An ordinary advisor could not reliably surround the transaction advice: the application chooses the order of that
  * advice, and Spring Data builds its repository proxies itself.

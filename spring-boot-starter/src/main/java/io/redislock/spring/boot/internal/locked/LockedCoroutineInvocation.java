@@ -100,10 +100,9 @@ record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutin
                 () -> describeMethod() + " returned null");
         Flow<Object> bridged = FlowFluxConverter.toFlow(call.runInCallerContext(context ->
                 FlowFluxConverter.toFlux(() -> flow, context)));
-        // The locked method has returned a Kotlin Flow, and the lock must stay held while that flow is being collected.
-        // But the release waits only for coroutines that this library has started. Other advice, such as transaction
-        // advice, may collect the flow in a coroutine of its own. In that case, run the flow in a new coroutine of this
-        // library, and relay its elements to the advice.
+        // Other advice, such as transaction advice, may collect the method's flow in a coroutine that lacks the
+        // caller's coroutine context. In that case, run the flow in a new coroutine that has this context, and relay
+        // its elements to the advice. The release of the lock waits for that new coroutine.
         return (collector, next) -> LockedCoroutineRun.isPresentIn(next.getContext())
                 ? flow.collect(collector::emit, next) : bridged.collect(collector, next);
     }

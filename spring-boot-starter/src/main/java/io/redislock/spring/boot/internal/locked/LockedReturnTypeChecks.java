@@ -33,8 +33,9 @@ final class LockedReturnTypeChecks {
     }
 
     /**
-     * Warns if the return type of a {@code skipIfBusy} method does not allow the null or empty result of a skipped
-     * call. Scheduled methods are not checked, because their results are ignored.
+     * Checks that the return type of a {@code skipIfBusy} method allows the null or empty result of a skipped call. If
+     * it does not, this method logs a warning, or throws if the type is a primitive or its wrapper class. Scheduled
+     * methods are not checked, because their results are ignored.
      */
     static void checkReturnTypeSupportsSkipIfBusy(Method method, @Nullable ReactiveAdapter adapter,
             LockedMethodWarnings warnings) {
@@ -49,9 +50,8 @@ final class LockedReturnTypeChecks {
         String finding = "skipIfBusy leaves no result when the lock is busy, but the return type "
                 + type.getSimpleName() + " requires one";
         String remedy = "Return a nullable type, Unit or a publisher that may be empty, or remove skipIfBusy.";
-        // With skipIfBusy, a call that finds the lock busy skips the method and returns null. If the return type is a
-        // primitive or its wrapper class, the caller would unbox that null and get a NullPointerException. So reject
-        // such a method instead of only logging a warning.
+        // For a non-nullable type such as Kotlin's Int, the caller would unbox the null result of a skipped call and
+        // get a NullPointerException. So a warning is not enough.
         if (ClassUtils.isPrimitiveOrWrapper(type) && !ClassUtils.isVoidType(type)) {
             throw LockedMethod.refused(method, finding, remedy, null);
         }

@@ -41,9 +41,9 @@ final class ScheduledJobLockOptionWarnings {
 
     /**
      * Warns if a job is meant to run once per trigger, but the other instances of the application wait for its lock and
-     * then run it again. A job is assumed to be meant to run once if it has a cron expression, or if its lock has
-     * {@code atLeast} or {@code holdAfter}. Other jobs get no warning, because a job that polls for work may well be
-     * meant to run on one instance after another.
+     * then run it again. A job is assumed to be meant to run once if its lock has {@code atLeast} or
+     * {@code holdAfter}, or if it has a cron expression and its lock is not a read lock. Other jobs get no warning,
+     * because a job that polls for work may well be meant to run on one instance after another.
      */
     static void warnIfOtherInstancesRerun(Method method, boolean skipIfBusy, LockOptions options,
             UnaryOperator<String> placeholders, LockedMethodWarnings warnings) {

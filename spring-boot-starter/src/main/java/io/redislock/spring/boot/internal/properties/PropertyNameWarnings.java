@@ -104,7 +104,7 @@ public final class PropertyNameWarnings {
         if (meant.isPresent() && valueRefersTo(meant.get(), name)) {
             return Optional.empty();
         }
-        // A misspelled Actuator property gets a general hint instead of the closest property name. For example,
+        // A misspelled Actuator property gets a general hint if its ending is unknown or is "enabled". The setting
         // management.redislock.enabled=false is probably meant for the health indicator, and a user who was told to
         // write redislock.enabled=false would disable the locks themselves.
         if (similar.group(1) != null && (meant.isEmpty() || similar.group(3).equals("enabled"))) {

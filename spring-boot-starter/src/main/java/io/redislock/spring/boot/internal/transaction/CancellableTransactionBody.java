@@ -90,9 +90,9 @@ final class CancellableTransactionBody {
     }
 
     /**
-     * Prevents a memory leak, and must be called when the transaction has ended. Each transaction and each locked call
-     * has a tracker, an object that lists its running coroutines. This transaction's tracker links to the tracker of
-     * the enclosing call, and this method clears that link. Otherwise, a Reactor context that outlives the transaction
+     * Prevents a memory leak, and must be called when the transaction has ended. This transaction has a tracker, an
+     * object that lists its running coroutines. The tracker links to that of an enclosing transaction or locked call,
+     * if there is one, and this method clears that link. Otherwise, a Reactor context that outlives the transaction
      * would keep all the enclosing trackers in memory.
      */
     void clearReferenceToEnclosingTracker() {

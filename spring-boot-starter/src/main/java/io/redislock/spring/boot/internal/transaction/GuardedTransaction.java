@@ -182,10 +182,11 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     /**
-     * Returns whether the transactional method was cancelled, and a rollback will undo any writes that it has made.
+     * Returns whether the transactional method was cancelled, and none of its writes can take effect after the
+     * transaction has ended. The transaction normally rolls back then, but still commits if the cancel came too late.
      *
      * <p>The result matters when an operator revokes the lock, which cancels the method. If the result is true, the
-     * library deletes the lock's key after the rollback, instead of leaving the key to expire.
+     * library deletes the lock's key after the transaction has ended, instead of leaving the key to expire.
      *
      * <p>The result is false if the method runs without a database transaction, for example with {@code NOT_SUPPORTED}.
      * No rollback undoes the writes of such a method. If the key were deleted, a late write could take effect while the
@@ -217,9 +218,9 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     /**
-     * Stops waiting for a rollback that the database has not completed in time, so that the lock can be released. If
-     * the caller of the transactional method is still subscribed, it gets an error. Spring still completes the rollback
-     * if the database replies later.
+     * Stops waiting for a rollback that the database has not completed in time, so that the lock can be released. The
+     * caller gets an error if it is still subscribed. If transactional calls are nested, that error goes to the caller
+     * of the outermost one. Spring still completes the rollback if the database replies later.
      */
     private void abandonRollbackWait() {
         scopeHold.dispose();
@@ -293,9 +294,9 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     /**
-     * Runs after a method that has joined its caller's transaction. Fails if the method was cancelled, so that Spring
-     * does not treat the method as successful. That failure does not end the caller's transaction, though Spring may
-     * roll back to a savepoint.
+     * Runs after a method that has joined its caller's transaction, or for which Spring manages no transaction. Fails
+     * if the method was cancelled, so that Spring does not treat the method as successful. That failure does not end
+     * the caller's transaction, though Spring may roll back to a savepoint.
      */
     private Mono<Object> finishJoinedCallFailingIfCancelled(boolean actual) {
         if (actual && bodyFailure != null) {
@@ -305,9 +306,9 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     /**
-     * Returns the {@code Mono} that is appended to the transactional method's publisher, just before Spring ends the
-     * transaction. Normally the {@code Mono} is empty, so the method's own result decides between commit and rollback.
-     * After a cancel, the {@code Mono} fails, so that Spring rolls back.
+     * Returns the {@code Mono} that runs after a transactional method with its own transaction, just before Spring ends
+     * that transaction. Normally the {@code Mono} is empty, so the method's own result decides between commit and
+     * rollback. After a cancel, the {@code Mono} fails, so that Spring rolls back.
      */
     private Mono<Object> watchCompletionOrFailIfCancelled(ContextView context, boolean actual) {
         phase = Phase.UNCANCELLABLE;

@@ -51,8 +51,8 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
         state.returned = true;
         // A reactive transaction ends after this interceptor has returned, so its publisher must be wrapped to keep the
         // lock held until the commit or rollback. Spring calls the method of such a transaction only on subscription.
-        // If Spring has called the method already, there was either no transaction, or a JDBC or JPA transaction that
-        // has ended by now. In both cases, return the result without a wrapper.
+        // If Spring has called the method already, there was either no transaction, or a blocking one, as with JDBC or
+        // JPA, which does not wait for the publisher. In both cases, return the result without a wrapper.
         ReactiveResultType type = state.proceeded ? null : ReactiveResultType.findIfLazyReactiveType(method, result);
         if (result == null || type == null) {
             return result;

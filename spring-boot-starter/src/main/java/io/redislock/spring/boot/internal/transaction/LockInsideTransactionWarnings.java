@@ -106,16 +106,13 @@ public final class LockInsideTransactionWarnings {
 
     /**
      * Returns whether the lock is for work that takes no part in the caller's transaction, such as a
-     * {@code singleFlight} computation. Such a lock needs no warning that it will be released before the caller
-     * commits.
+     * {@code singleFlight} computation. A JDBC or JPA transaction on the current thread is then no reason to warn.
      */
     private static boolean isDetachedFromCallerTransaction(ContextView context) {
-        // A lock that is acquired inside a transaction normally causes a warning, because it is released before the
-        // commit. The lock of a singleFlight call is exempt, because its computation runs outside the caller's
-        // transaction. A marker in the Reactor context turns the warning off for that lock.
-        // However, the computation may begin its own transaction and acquire a second lock there. The second lock needs
-        // the warning, but inherits the marker. Only the second lock is acquired by code that already runs under a
-        // lock, and such code has a WorkScope in its context. So the marker counts only without a WorkScope.
+        // withoutCallerTransaction puts a marker in the Reactor context of such work. However, the work may begin its
+        // own transaction and acquire a second lock there. The second lock needs the warning, but inherits the marker.
+        // Only the second lock is acquired by code that already runs under a lock, and such code has a WorkScope in its
+        // context. So the marker counts only without a WorkScope.
         return context.hasKey(LockInsideTransactionWarnings.class) && WorkScope.current(context) == null;
     }
 
