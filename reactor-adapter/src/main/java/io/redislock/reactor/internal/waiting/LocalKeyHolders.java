@@ -134,8 +134,8 @@ final class LocalKeyHolders {
             checkOwnershipOfAll(steps);
         } else if (oldest != null) {
             // The remaining holders have already been told to verify their leases, for example after an earlier loss.
-            // But the key may have been deleted since then. All these leases are stored in that one key, so any holder
-            // would notice the deletion. Therefore only the oldest holder verifies its lease again.
+            // But the key may have been deleted since then without Redis reporting it. All these leases are stored in
+            // that one key, so any holder would notice the deletion. Therefore only the oldest holder verifies again.
             steps.then(oldest::keyChanged);
         }
     }

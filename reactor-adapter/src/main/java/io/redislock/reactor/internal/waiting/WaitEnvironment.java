@@ -18,11 +18,11 @@ record WaitEnvironment(LockStore store, TimeSource clock, long originNanos, Shut
         PerSubjectThrottle dataKeyWarningLimit) {
 
     /**
-     * Creates the record with the default value of {@code dataKeyWarningLimit}, which allows warnings about three keys
-     * a day.
+     * Creates the record with the default value of {@code dataKeyWarningLimit}, which allows warnings for at most three
+     * keys a day.
      *
-     * <p>The library warns when a lock's name seems to collide with a Redis key in which the application stores data. A
-     * wrong key prefix can cause thousands of such collisions, so unlimited warnings would flood the log.
+     * <p>The library warns when a lock's key is busy and has no expiry, because such a key may hold application data
+     * instead of a lock. One naming mistake can cause any number of such collisions, so the warnings are limited.
      */
     WaitEnvironment(LockStore store, TimeSource clock, long originNanos, ShutdownPhaseTracker shutdown,
             AdmissionControl admission, CallbackThreadChooser signals, CrossProcessQueueManager queues) {

@@ -17,8 +17,8 @@ import reactor.core.scheduler.Schedulers;
  * lock is released only after the function has returned.
  *
  * <p>The lock is already held, so the function must get a thread quickly. It runs on the scheduler that the application
- * has configured, or else on {@code boundedElastic()}. If {@code boundedElastic()} is slow to start the function, one
- * of the library's spare threads runs it instead.
+ * has configured. If there is none, or its threads must not block, the function runs on {@code boundedElastic()}. If
+ * {@code boundedElastic()} is then slow to start the function, one of the library's spare threads runs it instead.
  *
  * <p>Do not replace this class with {@code subscribeOn}. After a cancel, that operator returns the thread to
  * {@code boundedElastic()} as idle. The next task would then queue behind a function that is still running.

@@ -20,7 +20,7 @@ import reactor.util.context.ContextView;
  * <ul>
  * <li>{@link WorkScope} is set by {@code withLock} for its work. Nested calls, {@code RedisLock.current} and
  *     transactions find the enclosing work there.
- * <li>{@code CallContext} is set by {@code withLock}, {@code withLocks} and {@code singleFlight} when they request a
+ * <li>{@code CallContext} is set by operators such as {@code withLock} and {@code singleFlight} when they request a
  *     lock. It names the work that will run under that lock.
  * <li>{@code UsingWhenLocksToRelease} is set by {@code RedisLock.usingWhen} for its acquisition. It is told of each
  *     acquired lock, and releases that lock even if a Reactor operator drops it.
@@ -98,9 +98,8 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
     }
 
     /**
-     * Reads the {@code CallContext} from a Reactor context, and uses default values if none is stored. For code that
-     * runs inside a {@code withLock} or a similar operator, the result's {@link #inheritedScope} always identifies the
-     * innermost such operator.
+     * Reads the {@code CallContext} from a Reactor context, and uses default values if none is stored. The result's
+     * {@link #inheritedScope} is always the context's current {@link WorkScope} entry, or {@code null} if it has none.
      */
     public static CallContext of(ContextView context) {
         CallContext call = Objects.requireNonNull(context.getOrDefault(CallContext.class, EMPTY));
@@ -133,7 +132,8 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
 
     /**
      * Whether the call comes from code that is already running under a lock, such as inside a {@code withLock}.
-     * Shutdown still accepts such calls, so that the code can finish.
+     * Shutdown still accepts such calls, so that the code can finish. The lock of a leader election normally does not
+     * count.
      *
      * <p>Call this on the caller's thread, because blocking code is recognized by a thread-local.
      */

@@ -39,8 +39,7 @@ public record EngineClockAndStatus(TimeSource time, LongSupplier spareCallCapaci
      * @param closed tells whether to reject acquisitions because of a shutdown
      */
     public static EngineClockAndStatus withoutEngine(TimeSource time, BooleanSupplier closed) {
-        // A call with several keys, such as withLocks, reads spareCallCapacity to decide how many keys to request in
-        // parallel. Zero is a safe default: the call does not fail, but requests its keys one at a time.
+        // There is no engine to take further calls, so spareCallCapacity is zero.
         return new EngineClockAndStatus(time, () -> 0, nested -> closed.getAsBoolean());
     }
 }

@@ -7,10 +7,11 @@ import reactor.util.context.ContextView;
 
 /**
  * A marker in the Reactor context of an acquisition, which says that other callers may delete the lock on purpose. For
- * example, the Spring Boot starter loads each cache entry under a lock. Evicting the entry deletes that lock.
+ * example, the Spring Boot starter can load a cache entry under a lock. Evicting the entry deletes that lock.
  *
  * <p>The holder cannot tell why its key was deleted, so every deletion of a marked lock counts as expected. The work
- * still ends as it does for any lost lock. But the log, the listeners and the observations report a normal release.
+ * still ends as it does for any lost lock. But the loss is not logged, and the listeners and the observations report a
+ * normal release.
  */
 public final class ExpectedLockDeletionMarker {
 
@@ -18,7 +19,7 @@ public final class ExpectedLockDeletionMarker {
      * A special owner value that makes {@code release(key, value)} delete the lock in the background, whichever process
      * holds it.
      *
-     * <p>The Spring Boot starter computes each cache value under a lock. An eviction deletes that lock, to tell a
+     * <p>The Spring Boot starter can compute a cache value under a lock. An eviction deletes that lock, to tell a
      * running computation that its value is stale.
      *
      * <p>The application may wrap {@code ReactiveRedisLocks} in a decorator that changes the keys, for example by

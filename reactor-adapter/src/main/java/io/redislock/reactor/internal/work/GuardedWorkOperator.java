@@ -23,7 +23,10 @@ import reactor.core.publisher.Operators;
 public record GuardedWorkOperator<L, T>(Mono<L> acquisition, Function<L, LockProtectingWork> guardFactory,
         boolean finishOnCancel, Function<? super L, ? extends Publisher<? extends T>> work) {
 
-    /** Returns a {@code Flux} that emits the work's values as they come, and completes or fails after the release. */
+    /**
+     * Returns a {@code Flux} that emits the work's values as they come. It normally completes or fails only after the
+     * release.
+     */
     public Flux<T> toFlux() {
         return new AssemblyHookApplyingFlux<T>() {
             @Override
@@ -38,7 +41,7 @@ public record GuardedWorkOperator<L, T>(Mono<L> acquisition, Function<L, LockPro
 
     /**
      * Returns a {@code Mono} that emits the work's value after the lock has been released. If the lock was lost before
-     * the work produced its value, the {@code Mono} fails with a {@code LockLostException} instead.
+     * its release, the {@code Mono} fails with a {@code LockLostException} instead.
      */
     public Mono<T> toMono() {
         return new AssemblyHookApplyingMono<T>() {

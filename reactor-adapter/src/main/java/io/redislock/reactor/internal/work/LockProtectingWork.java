@@ -34,9 +34,9 @@ public interface LockProtectingWork {
     Mono<Boolean> release();
 
     /**
-     * Whether the lock was acquired with the option {@code finishOnCancel}, which lets the work under the lock finish
-     * even if the caller cancels. {@code RedisLock.usingWhen} has no parameter for options, so it reads this option
-     * from the acquired lock.
+     * Whether this lock turns on the option {@code finishOnCancel}, which lets the work under the lock finish even if
+     * the caller cancels. {@code RedisLock.usingWhen} has no parameter for options, so it learns the option from the
+     * acquired lock. For other operators, the result is false even if the option is set.
      */
     default boolean shouldFinishOnCancel() {
         return false;

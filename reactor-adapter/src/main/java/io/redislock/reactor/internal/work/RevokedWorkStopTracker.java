@@ -71,9 +71,9 @@ public abstract class RevokedWorkStopTracker {
      * lock.
      *
      * <p>A revocation cancels the pipeline, but a cancelled step may keep running for a while. The library can see such
-     * a step end only if the step is a blocking function, a coroutine or a transaction. So the result is true if the
-     * cancel arrived during a step of these kinds. The cancel keeps later steps from starting, so the end of that step
-     * is the end of the whole pipeline.
+     * a step end only if the step is a blocking function, a coroutine or a transaction. So the result is true only if
+     * a step of these kinds kept running from the revocation until the cancel. The cancel keeps later steps from
+     * starting, so the end of that step is the end of the whole pipeline.
      */
     public boolean wasStoppedByRevocation() {
         // A revocation records the running steps first, and cancels the pipeline a moment later. In between, those

@@ -10,14 +10,15 @@ import reactor.core.scheduler.Schedulers;
 
 /**
  * Provides fallback thread pools for the application's blocking functions that run under a lock. Such a function
- * normally runs on a Reactor scheduler, by default {@code boundedElastic}. It moves to a fallback pool if that
- * scheduler is busy or could deadlock. Otherwise the lock would stay held while the function waits for a thread.
+ * normally runs on a Reactor scheduler, by default {@code boundedElastic}. It moves to a fallback pool if its scheduler
+ * could deadlock, or if the default scheduler is busy. Otherwise the lock would stay held while the function waits for
+ * a thread.
  *
  * <p>Each level of nesting has its own pool. A blocking function may take a second lock, and wait for an inner function
  * that runs under that lock. In a single pool, the inner function could be queued behind the outer function, and both
  * would wait forever.
  *
- * <p>This class has two instances: one creates platform threads, and the other creates virtual threads.
+ * <p>One instance of this class creates platform threads. If the JVM supports virtual threads, a second creates those.
  */
 final class SpareThreadPoolRegistry {
 

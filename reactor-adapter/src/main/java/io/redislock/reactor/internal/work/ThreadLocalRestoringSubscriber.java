@@ -18,7 +18,8 @@ import reactor.util.context.Context;
  *
  * <p>Two thread-locals are restored:
  * <ul>
- * <li>The caller's trace ({@link CallerTracingContext}).
+ * <li>The caller's trace ({@link CallerTracingContext}), but only on a connection's event loop or if the application
+ *     has configured a scheduler. Any other thread could lose its own trace.
  * <li>The {@link BlockingWorkThreadMarker}, which is set if the caller is itself blocking code that runs under a lock.
  *     The library uses this marker to recognize nested lock calls.
  * </ul>
@@ -67,7 +68,7 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
 
     /**
      * Works like {@code Mono.defer}, but also restores thread-locals such as the current trace. Each subscriber
-     * receives the result with the thread-locals that it had when it subscribed, even on another thread.
+     * normally receives the result with the thread-locals that it had when it subscribed, even on another thread.
      *
      * @param configured the scheduler on which the application wants to receive results; {@code null} if there is none
      * @param key the lock key to name in a warning if the result waits long for a thread; {@code null} if the operation
@@ -88,9 +89,9 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
                 ThreadLocalRestoringSubscriber<T> signals = new ThreadLocalRestoringSubscriber<>(actual, trace,
                         configured != null);
                 signals.subscribingThread = Thread.currentThread();
-                // The caller may be blocking a thread of the application's scheduler while it waits for the result.
-                // Delivering the result on the same scheduler could then deadlock, so a pool of spare threads is used
-                // in that case.
+                // The caller may be a blocking function under a lock, which occupies a thread of the application's
+                // scheduler while it waits for the result. Delivering the result on the same scheduler could then
+                // deadlock, so a pool of spare threads is used in that case.
                 call.apply(configured == null ? null : signals.chooseDeadlockFreeDeliveryScheduler(configured, key))
                         .subscribe(signals);
                 signals.subscribingThread = null;

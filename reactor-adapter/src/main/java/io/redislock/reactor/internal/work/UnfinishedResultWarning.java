@@ -10,8 +10,7 @@ import org.reactivestreams.Publisher;
 
 /**
  * Logs a warning when a blocking or suspending function returns a publisher or an unfinished future, because that work
- * would run only after the lock has been released. The warning is logged once for each function in the application's
- * code.
+ * could run after the lock has been released. The warning is logged once for each function in the application's code.
  */
 public final class UnfinishedResultWarning {
 
@@ -42,8 +41,8 @@ public final class UnfinishedResultWarning {
     }
 
     /**
-     * Warns that a suspending block has returned a publisher, a flow or an unfinished future, which would run only
-     * after the lock is released. The warning is logged once for each block in the application's code.
+     * Warns that a suspending block has returned a publisher, a flow or an unfinished future, which could run after the
+     * lock is released. The warning is logged once for each block in the application's code.
      *
      * @param block the application's block, not an adapter around it, because its class identifies the place in the
      *     application's code

@@ -29,8 +29,8 @@ import reactor.util.context.ContextView;
  *                                   '--------- context and cancellation ---------^
  * </pre>
  *
- * <p>Each time the lock or transaction advice subscribes to the rest of the advice chain, a new bridge is created. That
- * subscription is called the <em>outer call</em>.
+ * <p>If the advice chain contains such other advice, a new bridge is created each time the lock or transaction advice
+ * subscribes to the rest of the chain.
  */
 public final class ContextAndCancellationBridge {
 
