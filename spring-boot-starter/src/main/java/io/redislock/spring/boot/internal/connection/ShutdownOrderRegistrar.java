@@ -29,10 +29,10 @@ import org.springframework.data.redis.connection.RedisConnectionFactory;
  * <p>This class makes the locks depend on the factories, by way of the {@link LocksLifecycle} bean. It also makes the
  * beans of step 1 depend on the locks, so that Spring stops those beans first.
  *
- * <p>Step 1 covers the beans that inject the locks. It also covers some beans that use the locks indirectly, such as a
- * message listener that calls a {@code @Locked} service. Normally such a bean must be in the same phase as the locks,
- * and the code under a lock must not need it. Other beans are not moved ahead of the locks, because that code may still
- * need them.
+ * <p>This class puts every bean that injects the locks into step 1. It is more careful with a bean that uses the locks
+ * only indirectly, such as a message listener that calls a {@code @Locked} service. Code that is finishing under a lock
+ * might call such a bean, and would find it stopped. So this class normally selects the bean only if no such code needs
+ * it, and only if the bean has the same phase as the locks.
  *
  * @param locksBeanName the name of the locks bean
  */
@@ -100,26 +100,27 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         List<String> lockUsers = new ArrayList<>(graph.findSingletonNames(ShutdownOrderRegistrar::hasLockedMethods));
         lockUsers.add(locksBeanName);
         int phase = graph.lifecyclePhase(LocksLifecycle.BEAN_NAME);
-        // Within a shutdown phase, Spring normally stops beans in the order of their definitions. Suppose that the
-        // order is: a Redis connection factory, a message listener, the ReactiveRedisLocks bean. ReactiveRedisLocks
-        // depends on the factory, so Spring stops it ahead of the factory, and thus ahead of the listener. The listener
-        // could then no longer take locks. To find beans like that listener, examine the beans of the same phase that
-        // are defined before ReactiveRedisLocks. Beans that are defined later would stop after ReactiveRedisLocks even
-        // without the factory.
+        // ReactiveRedisLocks depends on a Redis connection factory, and that dependency can make it stop too early.
+        // Within a phase, Spring normally stops beans in the order of their definitions. Suppose that this order is:
+        // the factory, a message listener, ReactiveRedisLocks. Because of the dependency, Spring stops
+        // ReactiveRedisLocks first of the three, and the listener can no longer take locks. The aim here is only to
+        // restore the original order for beans like that listener. So examine just the beans of the same phase that are
+        // defined before ReactiveRedisLocks.
         return graph.lifecycleBeansByDescendingPhase().stream().filter(bean -> graph.lifecyclePhase(bean) == phase)
                 .takeWhile(bean -> !isLocksBean(bean))
                 .filter(bean -> isLockCallerUnneededByWork(graph, bean, lockUsers)).toList();
     }
 
     /**
-     * Returns whether the given bean may take locks through other beans, but is not itself needed by code that runs
-     * under a lock. At shutdown, Spring can safely stop such a bean while that code is still finishing. Both of these
-     * conditions must hold:
+     * Returns whether the given bean uses locks only indirectly, and can safely be stopped while code under a lock is
+     * still finishing. An example is a message listener that calls a {@code @Locked} service, and that no other bean
+     * calls. The result is true only if both of these conditions hold:
      * <ul>
      * <li>The given bean depends, directly or indirectly, on the {@code ReactiveRedisLocks} bean or on a bean with
      *     {@code @Locked} methods.
-     * <li>The beans that depend on the given bean can reach locks only through the given bean. Otherwise one of them
-     *     could take a lock separately, and call the stopped bean while it holds that lock.
+     * <li>No bean that depends on the given bean has its own way to take a lock. Such a dependent could take a lock
+     *     first, and then call the stopped bean while it holds that lock. A dependent that takes locks only by calling
+     *     the given bean is harmless, because it holds no lock when it makes that call.
      * </ul>
      *
      * @param lockUsers the {@code ReactiveRedisLocks} bean and the beans with {@code @Locked} methods. The result is
@@ -130,10 +131,10 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         return !lockUsers.contains(bean)
                 && !Collections.disjoint(otherUsers, List.of(beans.getDependenciesForBean(bean)))
                 && graph.withTransitiveDependents(List.of(bean), any -> true).stream()
-                        // At shutdown, a bean may be stopped early only if no running @Locked method can still call it.
-                        // So check every bean that depends on it. A prototype, scoped bean or factory bean cannot be
-                        // inspected for @Locked methods here. Assume that such a dependent has some, which rules out
-                        // the early stop.
+                        // Spring may stop this bean before ReactiveRedisLocks only if no running @Locked method can
+                        // still call the bean. So check every bean that depends on it. A dependent that is a prototype,
+                        // scoped bean or factory bean cannot be inspected here. To be safe, assume that such a
+                        // dependent has @Locked methods, and return false.
                         .allMatch(dependent -> graph.isPlainSingleton(dependent) && !otherUsers.contains(dependent));
     }
 
@@ -142,17 +143,18 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
      * same lifecycle phase. Code that is finishing under a lock may still need the factory's {@code WebClient}
      * connections.
      *
-     * <p>The new order has a side effect. Suppose that Spring would have stopped a factory first, then a message
-     * listener, and then {@code ReactiveRedisLocks}. Now {@code ReactiveRedisLocks} stops before the factory, and
-     * therefore also before the listener.
+     * <p>To get this order, Spring stops {@code ReactiveRedisLocks} earlier than it otherwise would, and possibly ahead
+     * of other beans too. For example, the order "factory, message listener, locks" becomes "locks, factory, message
+     * listener". The listener could then no longer take a lock while it stops.
      *
-     * @return the beans that, like the listener, would now stop after {@code ReactiveRedisLocks} instead of before it.
-     *     They may take a lock while they stop, so the caller must move them ahead of {@code ReactiveRedisLocks} again.
+     * @return the beans that, like the listener, used to stop before {@code ReactiveRedisLocks} and would now stop
+     *     after it. The caller must move these beans ahead of {@code ReactiveRedisLocks} again.
      */
     private List<String> orderLocksBeforeHttpResources(BeanDependencyGraph graph) {
         List<String> overtaken = new ArrayList<>(findBeansStoppedBeforeLocks(graph));
-        // Skip the factories of other shutdown phases. Depending on a factory of an earlier phase would make
-        // ReactiveRedisLocks stop in that phase too, while other beans may still need locks.
+        // Make ReactiveRedisLocks depend on a ReactorResourceFactory only if both beans have the same lifecycle phase.
+        // Spring stops a bean's dependents before the bean itself. If the factory stopped in an earlier phase, Spring
+        // would thus stop ReactiveRedisLocks in that earlier phase too, while other beans may still need locks.
         graph.findSingletonNames(ShutdownOrderRegistrar::isReactorResourceFactory).stream()
                 .filter(factory -> graph.lifecyclePhase(factory) == graph.lifecyclePhase(LocksLifecycle.BEAN_NAME))
                 .forEach(factory -> beans.registerDependentBean(factory, LocksLifecycle.BEAN_NAME));

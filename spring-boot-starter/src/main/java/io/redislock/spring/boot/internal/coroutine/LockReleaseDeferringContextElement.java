@@ -53,10 +53,11 @@ final class LockReleaseDeferringContextElement extends AbstractCoroutineContextE
             public void subscribe(CoreSubscriber<? super Object> actual) {
                 LockReleaseDeferringContextElement element =
                         new LockReleaseDeferringContextElement(actual.currentContext());
-                // The lock must stay held while the coroutine runs, even after a cancel. updateThreadContext ensures
-                // this when the coroutine starts. But a cancel could arrive just before that call, and release the lock
-                // although the coroutine is about to run. An unconfined coroutine starts inside subscribe(), so keep
-                // the lock held until subscribe() has returned.
+                // The lock must stay held while the coroutine runs, even after a cancel. When the coroutine starts,
+                // Kotlin calls the element's updateThreadContext method, which defers the release of the lock. With
+                // Dispatchers.Unconfined, the coroutine starts inside the subscribe() call below. A cancel could arrive
+                // just before Kotlin's callback, and release the lock although the coroutine is about to run. To close
+                // that gap, also defer the release from now until subscribe() has returned.
                 Disposable startupHold = element.holdScopeAndTrackCoroutine(WorkScope::deferRelease);
                 try {
                     coroutine.apply(caller.minusKey(Job.Key).plus(element)).subscribe(actual);

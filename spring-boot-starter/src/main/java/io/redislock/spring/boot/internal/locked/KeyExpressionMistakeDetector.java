@@ -89,9 +89,10 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
     }
 
     /**
-     * Returns whether a null value seems to have been concatenated into the key: the key contains "null", but no string
-     * in the arguments that the expression has read does. The text has to be searched because SpEL concatenates a null
-     * without calling {@link #convertValue}.
+     * Returns whether the key expression seems to have concatenated a null value into the lock key. SpEL appends a null
+     * without calling this type converter, so this method has to search the key for the text "null". That text may also
+     * come from a legitimate string. So the result is false if the expression has read an argument that holds a string
+     * containing "null".
      */
     boolean keyContainsNullValue(String key) {
         return key.contains("null") && reachableObjects().noneMatch(value ->
@@ -174,11 +175,12 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
      * {@link KotlinValueClassKeyInspector} explains why such a key is a mistake.
      */
     List<Field> findBoxedValueClassFields(List<String> keys) {
-        // Most calls can skip the search through the values that the key expression has used. The search runs only in
-        // two cases:
+        // The code below searches the values that the key expression has used. It looks for an instance of a Kotlin
+        // value class that appears in a lock key as "AccountId(v=7)" instead of "7". To save work, skip that search
+        // unless there is one of these signs of such an instance:
         // - SpEL has converted a value class to text while it built a key.
-        // - A key contains a parenthesis, as in "AccountId(v=7)". This catches a key expression that calls toString()
-        //   itself, so that SpEL has nothing to convert.
+        // - A key contains a parenthesis. This is the only sign if the key expression calls toString() itself, because
+        //   SpEL then converts nothing.
         if (!KotlinValueClassKeyInspector.anyKeyResemblesValueClass(keys)
                 && !anyConvertedTypeMatches(KotlinValueClassKeyInspector::isValueClass)) {
             return List.of();

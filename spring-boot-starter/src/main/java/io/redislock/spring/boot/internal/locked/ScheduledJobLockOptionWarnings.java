@@ -40,10 +40,15 @@ final class ScheduledJobLockOptionWarnings {
     }
 
     /**
-     * Warns if a job is meant to run once per trigger, but the other instances of the application wait for its lock and
-     * then run it again. A job is assumed to be meant to run once if its lock has {@code atLeast} or
-     * {@code holdAfter}, or if it has a cron expression and its lock is not a read lock. Other jobs get no warning,
-     * because a job that polls for work may well be meant to run on one instance after another.
+     * Warns if a scheduled job should run only once per trigger, but other application instances wait for its lock and
+     * then run it again. This method assumes that the job should run only once in two cases:
+     * <ul>
+     * <li>The lock has the option {@code atLeast} or {@code holdAfter}. These options keep the lock held after the job
+     *     has ended, which serves to keep other instances from repeating the run.
+     * <li>The job has a cron expression, and its lock is not a read lock.
+     * </ul>
+     * Other jobs get no warning, because a job that polls for work may well be meant to run on one instance after
+     * another.
      */
     static void warnIfOtherInstancesRerun(Method method, boolean skipIfBusy, LockOptions options,
             UnaryOperator<String> placeholders, LockedMethodWarnings warnings) {

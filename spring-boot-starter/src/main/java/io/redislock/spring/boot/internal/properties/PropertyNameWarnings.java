@@ -104,9 +104,12 @@ public final class PropertyNameWarnings {
         if (meant.isPresent() && valueRefersTo(meant.get(), name)) {
             return Optional.empty();
         }
-        // A misspelled Actuator property gets a general hint if its ending is unknown or is "enabled". The setting
-        // management.redislock.enabled=false is probably meant for the health indicator, and a user who was told to
-        // write redislock.enabled=false would disable the locks themselves.
+        // The usual hint tells the user to write redislock.<rest of the name>. For a wrong name that starts with
+        // "management", that hint does not work in two cases:
+        // - The rest of the name is not a known lock property, so there is no name to suggest.
+        // - The rest is "enabled". With management.redislock.enabled=false, the user probably wants to disable the
+        //   health indicator. The suggested redislock.enabled=false would disable the locks themselves.
+        // In both cases, explain instead where the locks, the health indicator and the endpoint are configured.
         if (similar.group(1) != null && (meant.isEmpty() || similar.group(3).equals("enabled"))) {
             return Optional.of("Locks are configured under redislock, their health indicator by "
                     + "management.health.redislock.enabled, and their endpoint under management.endpoint.redislocks.");

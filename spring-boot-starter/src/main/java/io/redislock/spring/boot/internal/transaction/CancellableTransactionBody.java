@@ -59,8 +59,9 @@ final class CancellableTransactionBody {
     }
 
     /**
-     * Completes when a cancelled or failed method has really stopped: the call that subscribed to it has returned, and
-     * all its coroutines have ended.
+     * Completes when the transactional method has really stopped running after a cancel or a failure. The method's code
+     * may still be executing inside {@code subscribe()} on the method's publisher, or in coroutines. So the returned
+     * {@code Mono} waits until {@code subscribe()} has returned and all the method's coroutines have ended.
      */
     Mono<Void> awaitStopped() {
         return subscribeReturned.asMono().then(coroutines.awaitAllEnded());

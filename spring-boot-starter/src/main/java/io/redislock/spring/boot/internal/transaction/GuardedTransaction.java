@@ -52,10 +52,11 @@ import reactor.util.context.ContextView;
  * <li>Spring begins the transaction, and calls the method through {@link #wrapBodyToFailOnCancel(Publisher,
  *     ContextView)}.
  * <li>The method completes, fails or is cancelled.
- * <li>A cancelled or failed method may keep running for a moment. So this object waits until {@code subscribe()} on the
- *     method's publisher has returned, and until the method's coroutines have ended. It also waits for any cancelled
- *     transactional calls inside the method to end. Without these waits, an SQL statement could reach the database
- *     after the rollback, and would be auto-committed.
+ * <li>After a cancel or a failure, the method's code may still be executing on another thread. It could send an SQL
+ *     statement after the rollback, and the database would auto-commit that statement. So this object first waits for
+ *     the code to stop. Synchronous code runs inside {@code subscribe()} on the method's publisher, so this object
+ *     waits for that call to return. It also waits for the method's coroutines to end, and for any cancelled
+ *     transactional calls inside the method.
  * <li>This object passes the method's completion or error on to Spring. After a cancel, it passes a
  *     {@link MethodCancelledError} instead.
  * <li>Spring commits or rolls back. Then {@link #cleanUpAndAllowLockRelease} lets the lock be released.
@@ -182,15 +183,18 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     /**
-     * Returns whether the transactional method was cancelled, and none of its writes can take effect after the
-     * transaction has ended. The transaction normally rolls back then, but still commits if the cancel came too late.
+     * Returns true only if both of these conditions hold:
+     * <ul>
+     * <li>The transactional method was cancelled. It does not matter whether the cancel came in time to prevent the
+     *     commit.
+     * <li>None of the method's writes can take effect after the transaction has ended. A method that runs without a
+     *     database transaction, as with {@code NOT_SUPPORTED}, fails this condition, because each write is
+     *     auto-committed whenever it arrives.
+     * </ul>
      *
      * <p>The result matters when an operator revokes the lock, which cancels the method. If the result is true, the
-     * library deletes the lock's key after the transaction has ended, instead of leaving the key to expire.
-     *
-     * <p>The result is false if the method runs without a database transaction, for example with {@code NOT_SUPPORTED}.
-     * No rollback undoes the writes of such a method. If the key were deleted, a late write could take effect while the
-     * next holder has the lock.
+     * library deletes the lock's key after the transaction has ended. Otherwise it leaves the key to expire, because
+     * deleting the key could let the next holder start before a late write takes effect.
      */
     @Override
     public boolean wasToldToStop() {
@@ -254,8 +258,9 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     private Flux<Object> runBodyFailingOnCancel(Publisher<Object> method, ContextView context) {
         Set<TransactionSynchronization> synchronizations = findSynchronizations(context);
         boolean joined = synchronizations == callerSynchronizations;
-        // Spring's transaction advice does not always begin a database transaction, for example with NOT_SUPPORTED.
-        // Spring calls a transaction "actual" only if the database has begun one.
+        // Find out whether the method runs in a real database transaction, which Spring's API names an "actual" one.
+        // With NOT_SUPPORTED, for example, there is none, and the database auto-commits each statement. In that case,
+        // record that a cancel cannot prevent the method's writes from being committed.
         boolean actual = synchronizations != null && context.get(TransactionContext.class).isActualTransactionActive();
         autoCommits = !actual;
         phase = actual ? Phase.CANCELLABLE : Phase.UNCANCELLABLE;
@@ -294,9 +299,13 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     /**
-     * Runs after a method that has joined its caller's transaction, or for which Spring manages no transaction. Fails
-     * if the method was cancelled, so that Spring does not treat the method as successful. That failure does not end
-     * the caller's transaction, though Spring may roll back to a savepoint.
+     * Handles the end of a transactional method that has no transaction of its own. The method has either joined its
+     * caller's transaction, or run without any transaction.
+     *
+     * <p>If the method was cancelled, the returned {@code Mono} fails, so that Spring does not treat the method as
+     * successful. The caller's transaction stays open despite that failure, because Spring ends a transaction only in
+     * the call that began it. With {@code NESTED} propagation, Spring may roll back to the savepoint that it set before
+     * the method.
      */
     private Mono<Object> finishJoinedCallFailingIfCancelled(boolean actual) {
         if (actual && bodyFailure != null) {
@@ -306,9 +315,10 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     /**
-     * Returns the {@code Mono} that runs after a transactional method with its own transaction, just before Spring ends
-     * that transaction. Normally the {@code Mono} is empty, so the method's own result decides between commit and
-     * rollback. After a cancel, the {@code Mono} fails, so that Spring rolls back.
+     * Handles the end of a transactional method for which Spring has started a new transaction. Spring waits for the
+     * returned {@code Mono} before it commits or rolls back. If the method was cancelled, the {@code Mono} fails, so
+     * that Spring rolls back. Otherwise the {@code Mono} is empty, and the method's own result decides between commit
+     * and rollback.
      */
     private Mono<Object> watchCompletionOrFailIfCancelled(ContextView context, boolean actual) {
         phase = Phase.UNCANCELLABLE;

@@ -49,10 +49,12 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
         InvocationState state = new InvocationState();
         Object result = delegate.invoke(new RollbackOnCancelInvocation((ProxyMethodInvocation) invocation, state));
         state.returned = true;
-        // A reactive transaction ends after this interceptor has returned, so its publisher must be wrapped to keep the
-        // lock held until the commit or rollback. Spring calls the method of such a transaction only on subscription.
-        // If Spring has called the method already, there was either no transaction, or a blocking one, as with JDBC or
-        // JPA, which does not wait for the publisher. In both cases, return the result without a wrapper.
+        // Only a reactive transaction needs a wrapper that keeps the lock held, because it commits or rolls back after
+        // this interceptor has returned. To recognize one, check whether Spring has already called the @Transactional
+        // method:
+        // - If not, the transaction is reactive, and Spring will call the method on subscription. Wrap the result.
+        // - If so, there was either no transaction or a blocking one (JDBC, JPA), which does not wait for the method's
+        //   publisher. Return the result unchanged.
         ReactiveResultType type = state.proceeded ? null : ReactiveResultType.findIfLazyReactiveType(method, result);
         if (result == null || type == null) {
             return result;

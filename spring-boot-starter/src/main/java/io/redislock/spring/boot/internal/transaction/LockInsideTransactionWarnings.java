@@ -109,10 +109,11 @@ public final class LockInsideTransactionWarnings {
      * {@code singleFlight} computation. A JDBC or JPA transaction on the current thread is then no reason to warn.
      */
     private static boolean isDetachedFromCallerTransaction(ContextView context) {
-        // withoutCallerTransaction puts a marker in the Reactor context of such work. However, the work may begin its
-        // own transaction and acquire a second lock there. The second lock needs the warning, but inherits the marker.
-        // Only the second lock is acquired by code that already runs under a lock, and such code has a WorkScope in its
-        // context. So the marker counts only without a WorkScope.
+        // A singleFlight computation runs outside its caller's transaction, so its lock needs no warning about being
+        // acquired inside a transaction. A marker in the Reactor context identifies that lock. However, the computation
+        // may begin its own transaction and acquire another lock there. This inner lock needs the warning, but it
+        // inherits the marker. So ignore the marker if the code already runs under a lock, which a WorkScope in the
+        // context shows.
         return context.hasKey(LockInsideTransactionWarnings.class) && WorkScope.current(context) == null;
     }
 
