@@ -23,17 +23,17 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * Keeps the lock of one call, such as {@code withLock}, until all <i>work</i> has stopped. The work is the
- * application's code that runs under the lock.
+ * Delays the release of a lock until the application's code that runs under the lock has stopped. That code is called
+ * the <i>work</i>.
  *
  * <p><b>The problem.</b> A cancel does not stop work at once: for example, a transaction still has to roll back.
  * Releasing the lock at the cancel would let the next holder in during the rollback.
  *
- * <p><b>The design.</b> Each call has one object of this class, its <i>scope</i>, which counts the running parts of the
- * work. A part such as a transaction finds the scope in the Reactor context, and calls {@link #deferRelease} to raise
- * the count. When the part has stopped, it disposes of the returned {@code Disposable} to lower the count. At zero, the
- * lock is released, and the scope has ended for good. Until then the lock is renewed, although it can still be lost,
- * for example if its key expires.
+ * <p><b>The design.</b> Each call of a method such as {@code withLock} has one object of this class, its <i>scope</i>.
+ * The scope counts the running parts of the work. A part such as a transaction finds the scope in the Reactor context,
+ * and calls {@link #deferRelease} to raise the count. When the part has stopped, it disposes of the returned
+ * {@code Disposable} to lower the count. At zero, the lock is released, and the scope has ended for good. Until then
+ * the lock is renewed, although it can still be lost, for example if its key expires.
  *
  * <pre>
  *   the work's publisher   begin (+1) ------------- cancelled (-1)
@@ -45,20 +45,19 @@ import reactor.util.context.ContextView;
  * <ol>
  * <li>{@code withLock} creates the scope, and adds it to the Reactor context ({@link #contextForAcquisition}). It then
  *     requests the lock with that context.
- * <li>The code that acquires the lock finds the scope in the context, and stores each acquired lock in the scope
- *     ({@link #addGrant}). The scope needs the library's original lock objects, and {@code withLock} cannot always
- *     supply them. The application may decorate {@code ReactiveRedisLocks}, and its decorator may return wrapped locks
- *     to {@code withLock}.
- * <li>{@code withLock} raises the count to one ({@link #begin}), and tells the locks that the work is starting
+ * <li>The code that acquires the lock finds the scope in the context, and stores the lock in the scope
+ *     ({@link #addGrant}). A nested call can later find the lock there, and reenter it.
+ * <li>{@code withLock} raises the count to one ({@link #begin}), and tells the lock that the work is starting
  *     ({@link #markLocksInUse}). It then runs the work, with the scope in the work's Reactor context
  *     ({@link #contextForWork}).
  * <li>When the work's publisher ends or is cancelled, {@code withLock} lowers the count with
  *     {@link #exitAndReleaseIfLast}.
  * </ol>
  *
- * <p><b>Nesting.</b> If the work requests another lock, that call gets an inner scope. By default, the outer lock may
- * be released while the inner work is still running. Calling {@code deferRelease} or
- * {@link #deferReleaseOfEnclosingLocks} on the inner scope keeps the outer lock held until the inner work has stopped.
+ * <p><b>Nesting.</b> If the work requests another lock, that call gets an inner scope with its own count. The outer
+ * scope does not count the inner work automatically, so the inner scope has to report it. Calling
+ * {@link #deferReleaseOfEnclosingLocks} on the inner scope raises the outer count until the inner count reaches zero.
+ * Calling {@code deferRelease} on the inner scope does the same, and also raises the inner count.
  *
  * <p><b>Threads.</b> Any thread may call {@code deferRelease} or dispose of its result. The scope's monitor guards the
  * count. An inner scope's monitor is taken before an outer scope's. Neither the application's code nor the release runs
@@ -196,6 +195,10 @@ public final class WorkScope extends RevokedWorkStopTracker {
 
     /**
      * Records a lock that was granted for this work. Work under several keys gets one lock for each key.
+     *
+     * <p>The code that acquires the lock calls this method, because only the library's original lock object offers
+     * internal operations such as reentry. {@code withLock} may never see that object: if the application decorates
+     * {@code ReactiveRedisLocks}, {@code withLock} may receive a wrapper instead.
      *
      * @param configured the scheduler for blocking functions, if the application has configured one on the
      *     {@code ReactiveRedisLocks} that granted the lock

@@ -19,18 +19,24 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * Keeps a method from running on after its lock or transaction has ended. That could happen when other advice stands
- * between the lock or transaction advice and the method. For example, {@code @Cacheable} subscribes to a {@code Flux}
- * method separately, and passes on neither the Reactor context nor a cancellation. This bridge carries the context and
- * the cancellation around such advice, to an interceptor on the method's side of it.
+ * Passes the Reactor context and the cancellation from the lock advice to a {@code @Locked} method, bypassing the
+ * advice in between.
+ *
+ * <p>The advice in between may drop both. For example, {@code @Cacheable} subscribes to a method's {@code Flux}
+ * separately, and forwards neither the context nor a cancellation. The method would then keep running after its lock
+ * has been released.
+ *
+ * <p>The bridge therefore has two ends. The lock advice calls {@link #proceedWithBridge}, which captures the context
+ * and watches for the cancellation. {@link #INNER_INTERCEPTOR} comes after the other advice in the chain, and applies
+ * both to the method.
  *
  * <pre>
- *   lock or transaction --- proceedWithBridge() --- other advice --- INNER_INTERCEPTOR --- transaction or method
- *                                   '--------- context and cancellation ---------^
+ *   lock advice --- proceedWithBridge() --- cache advice --- INNER_INTERCEPTOR --- method
+ *                           '-------- context and cancellation --------^
  * </pre>
  *
- * <p>If the advice chain contains such other advice, a new bridge is created each time the lock or transaction advice
- * subscribes to the rest of the chain.
+ * <p>Transaction advice inside the lock uses a bridge in the same way, so that the method does not outlive its
+ * transaction. Each subscription to the rest of the chain gets a new bridge, unless there is no advice to bypass.
  */
 public final class ContextAndCancellationBridge {
 
@@ -81,9 +87,10 @@ public final class ContextAndCancellationBridge {
                     // rethrows that error, and onError is never called. hide() puts a plain subscriber in between, so
                     // that the error reaches onError.
                     .hide()
-                    // Advice such as @Cacheable may not pass a cancellation on, so cancel the intercepted method
-                    // directly. Unlike doOnCancel, doFinally lets the advice receive the cancellation before the method
-                    // is stopped.
+                    // When the caller cancels, advice such as @Cacheable may not forward the cancel to the intercepted
+                    // method. So stop the method directly. Stopping it sends an error to that advice. doFinally runs
+                    // after the advice has received the cancel. doOnCancel would run earlier, so the advice would get
+                    // the error first and see a failed call instead of a cancelled one.
                     .doFinally(signal -> bridge.markEndedAndCancelMethod())
                     .contextWrite(inner -> inner.put(ContextAndCancellationBridge.class, bridge));
         });

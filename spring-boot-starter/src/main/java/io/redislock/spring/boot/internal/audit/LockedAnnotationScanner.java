@@ -80,12 +80,17 @@ final class LockedAnnotationScanner {
     }
 
     /**
-     * Returns whether the annotation {@code applied} locks everything that the {@code @Locked} annotations on
-     * {@code method} require. A method can have several, for example through composed annotations, but only
-     * {@code applied} takes effect.
+     * Returns whether one {@code @Locked} annotation can stand in for all the {@code @Locked} annotations on a method.
+     * A method can have several, for example through composed annotations, but only one takes effect.
      *
-     * <p>{@code applied} must list all keys of those annotations. Normally its lock must also be exclusive, or of the
-     * same kind as theirs (a read lock, or the same number of permits).
+     * <p>That one annotation must meet two conditions:
+     * <ul>
+     * <li>It lists all the keys of the others.
+     * <li>Its lock is exclusive, or of the same kind as theirs (a read lock, or the same number of permits). This
+     *     condition is waived if the annotation is written directly on {@code method}.
+     * </ul>
+     *
+     * @param applied the annotation that takes effect
      */
     private static boolean coversAllLocksDeclaredOn(LockedAnnotationDeclaration applied, Method method) {
         // A developer may write @Locked directly on the method to override the kind of lock (exclusive, read or

@@ -35,9 +35,12 @@ final class LockedBeanWarnings {
      */
     private final Map<Method, String> controllers = new ConcurrentHashMap<>();
     /**
-     * Maps a {@code @Locked} interface method to the name of a bean that implements it as a generated JDK proxy, such
-     * as an HTTP client. The map is used to warn if a controller implements the same method. The client would then take
-     * the lock and call the controller, and the controller would wait for that same lock.
+     * Maps a {@code @Locked} interface method to the name of a bean that may be a declarative HTTP client for that
+     * interface. Any bean that is a generated JDK proxy counts as such a client.
+     *
+     * <p>The map is used to warn if a controller implements the same interface. The client and the controller then both
+     * inherit {@code @Locked}. The client would take the lock, and send its HTTP request to the controller. The
+     * controller would then wait for the lock that the client still holds.
      */
     private final Map<Method, String> clients = new ConcurrentHashMap<>();
 

@@ -32,11 +32,15 @@ import org.springframework.asm.Type;
  * Reads class files to find the calls that a bean makes to its own {@link Locked} methods. Such calls bypass the proxy,
  * and therefore take no lock.
  *
- * <p>The search starts at each <em>entry point</em>: a constructor, or a method that the proxy or the container calls
- * on the unproxied object. It follows the calls into all code that runs only as a part of that entry point: private and
- * final methods, {@code super} calls, lambdas, inner classes, and the static methods that compilers generate. Code that
- * javac or Kotlin generates is thus attributed to the code that the user wrote, and is never reported by itself. A call
- * is not reported if its entry point locks the same keys, with a lock that is at least as strict.
+ * <p>The search starts at each <em>entry point</em>: a constructor, or a method that the proxy or Spring calls on the
+ * unproxied object. From there, it follows the calls into helper code, such as private methods, {@code super} methods,
+ * lambdas, inner classes and compiler-generated methods. A CGLIB proxy cannot forward a final method to the unproxied
+ * object, so with such a proxy, final methods also count as helper code. A call found in helper code is reported under
+ * its entry point, so the report names code that the user wrote.
+ *
+ * <p>A call is not reported if the entry point's own {@code @Locked} already protects it. For that, the entry point
+ * must lock all the keys of the called method. Its lock must also be exclusive, or of the same kind as the called
+ * method's (two read locks, for example).
  */
 final class SelfInvocationFinder {
 
@@ -64,11 +68,13 @@ final class SelfInvocationFinder {
 
     /**
      * Finds the places where a bean of the given type calls one of its {@code @Locked} methods on {@code this}, which
-     * bypasses the proxy. For each such call, {@code found} receives the constructor or method from which the search
-     * reached the call, and the annotation of the called method. Code whose class file cannot be read is skipped.
+     * bypasses the proxy. The search starts at the bean's constructors and externally called methods, and follows their
+     * calls into private methods and lambdas. Code whose class file cannot be read is skipped.
      *
-     * @param subclassed whether the bean's proxy is a CGLIB subclass. Inside a final method, {@code this} is then the
-     *     proxy, so the calls from that method do take their locks and are not reported.
+     * @param subclassed whether the bean's proxy is a CGLIB subclass. If so, the search does not start at final
+     *     methods. A final method runs on the proxy object itself, so its calls on {@code this} do take their locks.
+     * @param found called for each place, with the constructor or method at which the search started, and the
+     *     annotation of the {@code @Locked} method
      */
     static void forEachSelfInvocation(Class<?> type, boolean subclassed,
             BiConsumer<Executable, LockedAnnotationDeclaration> found) {

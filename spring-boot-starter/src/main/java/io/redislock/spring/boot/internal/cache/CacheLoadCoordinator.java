@@ -88,8 +88,9 @@ public final class CacheLoadCoordinator {
      * @param names accepts the names of the caches that were cleared
      */
     void invalidateRunningLoadsOfCaches(Predicate<String> names) {
-        // Collect the running loads in a list before notifying any of them. A notification can make a waiting caller
-        // start a new load at once. That load begins after the clearing, so it must not be notified as well.
+        // A cache has just been cleared, so its running loads must be marked as stale. Marking a load wakes the callers
+        // that wait for it, and one of them may start a new load at once. So copy the running loads to a list first.
+        // Otherwise the iteration could reach the new load, and wrongly mark its fresh value as stale.
         loadingCalls.values().stream().filter(loadingCall -> names.test(loadingCall.cacheName())).toList()
                 .forEach(SingleFlightCacheCall::markLoadOutdatedAndWakeWaiters);
     }

@@ -120,9 +120,10 @@ final class SingleFlightCacheCall<T> {
      */
     private Mono<Outcome<T>> loadUnderLock(RedisLock lock) {
         if (load.hasBegun()) {
-            // The lock has arrived too late: this caller has stopped waiting for it, and has begun to load without it.
-            // An eviction is reported only to a load that holds the lock, so this caller could miss one and load a
-            // stale value. Complete empty, so that the other waiting callers try again instead of receiving that value.
+            // This caller gave up waiting for the lock and began to load without it, but the lock has now arrived after
+            // all. The other callers in this process are waiting to share the result of this method. They must not get
+            // the value of that unlocked load, which may have missed an eviction and be stale. So return an empty
+            // result, which makes each of those callers try again.
             return Mono.empty();
         }
         Mono<Outcome<T>> loaded = load.loadUnderLock(lock, options.expiry()).materialize()
@@ -149,10 +150,17 @@ final class SingleFlightCacheCall<T> {
     }
 
     /**
-     * Looks the entry up without loading it, and completes empty on a miss. On a hit, it emits an {@code Outcome} that
-     * holds the value as an {@code onNext} signal, or holds an {@code onComplete} signal if the cached value is
-     * {@code null}. If the read fails, the {@code Outcome} holds an {@code onError} signal. The {@code Mono} itself
-     * fails if {@code retrieve(key)} throws, for example because the cache does not support that method.
+     * Reads the entry from the cache with {@code Cache.retrieve(key)}, without loading it. On a miss, the returned
+     * {@code Mono} is empty. Otherwise it emits an {@code Outcome}, which wraps the result of the read as a Reactor
+     * {@code Signal}:
+     * <ul>
+     * <li>{@code onNext} if the cache has a value.
+     * <li>{@code onComplete} if the cache has stored {@code null}.
+     * <li>{@code onError} if the future that {@code retrieve} returned has failed.
+     * </ul>
+     *
+     * <p>If {@code retrieve} throws instead of returning a future, the {@code Mono} fails. That happens, for example,
+     * with a cache that does not support {@code retrieve}.
      */
     private Mono<Outcome<T>> lookUpInCache() {
         return Mono.fromSupplier(() -> entry.cache().retrieve(entry.key()))

@@ -25,13 +25,13 @@ final class SingleFlightCacheDecorator extends TransactionAwareCacheDecorator {
     private final LoadInvalidatingCacheUpdater updater;
     private final Runnable onUnfixedKey;
     /**
-     * The cache that handles loads if the wrapped cache would only forward them to a plain {@code RedisCache}. Such a
-     * wrapped cache is a subclass of {@code TransactionAwareCacheDecorator} that does not override
-     * {@code retrieve(key, loader)}. The field is {@code null} for any other wrapped cache.
+     * A shortcut for {@code retrieve(key, loader)} that skips the wrapped cache, and computes the entry's Redis key at
+     * once, on the caller's thread. The wrapped cache would compute the key later, on another thread, after the lock
+     * has been acquired. A key that depends on a thread-local, such as a tenant, would then be wrong.
      *
-     * <p>The cache in this field computes the Redis key at once, on the caller's thread. The wrapped cache would
-     * compute the key after the lock has been acquired, on another thread. A key that depends on a thread-local, such
-     * as a tenant, would then be wrong.
+     * <p>The field is {@code null} unless skipping the wrapped cache is safe. It is safe if that cache is a
+     * {@code TransactionAwareCacheDecorator} that merely forwards {@code retrieve(key, loader)} to a plain
+     * {@code RedisCache}.
      */
     private final @Nullable SingleFlightRedisCache plainRedisCache;
 
