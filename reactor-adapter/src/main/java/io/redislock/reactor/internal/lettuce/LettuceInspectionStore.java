@@ -34,13 +34,11 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
             return string.format('%.0f ', life) .. (type(value) == 'string' and string.sub(value, 1, 65536) or '')""";
 
     /**
-     * The prefix with which {@link #READ_OWNERS_SCRIPT} marks its reply as possibly outdated.
+     * The prefix that marks a reply of {@link #READ_OWNERS_SCRIPT} as possibly outdated, because it comes from a server
+     * that rejects writes. Such a server may be a replica that lags behind the primary.
      *
-     * <p>That script tries a write before it reads the lock. A server that rejects the write may be a replica that lags
-     * behind the primary. The script then still returns the lock's data, after this prefix.
-     *
-     * <p>The script must not return the write's error instead. The library would then treat the server as unreachable,
-     * and {@code inspect} and the health check would fail too.
+     * <p>The script uses this prefix instead of replying with an error such as READONLY. That error would make the
+     * library treat the server as unreachable, so {@code inspect} and the health check would fail too.
      */
     private static final String READ_ONLY_PREFIX = "read-only:";
 

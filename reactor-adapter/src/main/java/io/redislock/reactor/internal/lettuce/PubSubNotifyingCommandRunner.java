@@ -37,9 +37,15 @@ record PubSubNotifyingCommandRunner(Connections connections) {
     /**
      * Runs a Lua script that changes a key, and notifies the processes that wait for that key through Pub/Sub.
      *
+     * <p>In these cases, {@code withoutPublishing} makes the change instead:
+     * <ul>
+     * <li>Redis's client tracking is in use. It already notifies the waiting processes, so no message is needed.
+     * <li>Publishing is switched off, for example because the ACL has denied it.
+     * <li>The server rejects the script with an error that may mean that scripts must not publish.
+     * </ul>
+     *
      * @param call sends the script's request and parses the reply
-     * @param withoutPublishing makes the same change to the key, but publishes no message. It runs instead if client
-     *     tracking works, if publishing is switched off, or if the server rejects the script.
+     * @param withoutPublishing makes the same change to the key, but publishes no message
      */
     <R, T> Mono<Answer<T>> runPublishingScript(String script, String key, String[] values, ReplyType<R> output,
             Function<StoreRequest<R>, Mono<Answer<T>>> call, Mono<Answer<T>> withoutPublishing) {

@@ -28,8 +28,10 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
- * Connects to the nodes of a Cluster and reads their views of the topology. Lettuce's own refresh is not used: it
- * waits for every node, and so for the whole timeout of the URI when one is frozen.
+ * Connects to the nodes of a Cluster and reads the topology that each node reports in CLUSTER NODES.
+ *
+ * <p>The library does not use Lettuce's own topology refresh, because that refresh waits for a reply from every node. A
+ * single frozen node would delay the result for the whole timeout that is set in the {@code RedisURI}.
  */
 final class ClusterTopologyReader {
 

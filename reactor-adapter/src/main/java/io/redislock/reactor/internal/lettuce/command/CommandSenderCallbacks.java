@@ -15,9 +15,8 @@ public interface CommandSenderCallbacks {
     /**
      * Schedules {@code task} on the connection's event loop.
      *
-     * <p>If the calling thread is an event loop, {@code task} starts only after that thread has finished its current
-     * work. To ensure this, a call from a different event loop first queues a step on the calling loop. That step then
-     * passes {@code task} to the connection's loop.
+     * <p>If the caller itself runs on any event loop, {@code task} starts only after the caller has returned control to
+     * that loop. So {@code task} cannot run in parallel with the code that follows this call.
      *
      * @param fromAnyThread true to accept calls from any thread; false to accept only calls from event loop threads
      * @return true if {@code task} was scheduled. False if the call came from a thread that is not accepted, or if the

@@ -41,12 +41,11 @@ public final class PublishingScript {
     }
 
     /**
-     * A request to run the script that changes a lock and notifies its waiters. If Redis replies with an unrecognized
-     * error, the request is retried once.
+     * A request to run a script that changes a lock and publishes a message to the lock's waiters. If Redis replies
+     * with an unrecognized error, this request sends the same script once more.
      *
-     * <p>Until a script that publishes has succeeded, such an error may mean that the server forbids these scripts. The
-     * library then tries the same change without publishing, and stops publishing if that works. The retry keeps a
-     * brief fault from leaving the waiters unnotified.
+     * <p>The second try keeps a brief fault from being mistaken for a server that forbids publishing from scripts.
+     * After that mistake, the library would stop publishing, and the waiters would get no messages.
      */
     private final class ScriptRequestWithOneRetry<R> extends StoreRequest.Script<R> {
 

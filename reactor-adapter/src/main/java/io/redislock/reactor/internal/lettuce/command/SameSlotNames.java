@@ -4,15 +4,20 @@ import io.lettuce.core.cluster.SlotHash;
 import java.nio.charset.StandardCharsets;
 
 /**
- * Makes a name that is derived from a key, such as the name of a lock's Pub/Sub channel, hash to the same Cluster slot
- * as that key. It does so by appending a suffix of five characters to the name.
+ * Makes a name hash to the same Cluster slot as a given key, by appending a suffix of five characters. For example, the
+ * name of a lock's Pub/Sub channel can be put into the slot of the lock's key.
  *
- * <p>Wrapping the key in a hash tag would not work if the key contains stray braces, so the suffix is calculated
- * instead. A slot is a CRC of the name, and a CRC is linear: flipping given bits of the suffix always flips the same
- * bits of the slot, whatever precedes the suffix. One table can therefore tell which bits of the suffix to flip to get
- * from any slot to any other.
+ * <p>The usual method is to put the key into the name as a hash tag. That fails if the key contains stray braces, so
+ * this class calculates a suffix instead:
+ * <ol>
+ * <li>It appends a fixed starting suffix to the name, and computes the slot of the result.
+ * <li>It XORs that slot with the key's slot. This shows which bits of the slot are wrong.
+ * <li>It looks up the wrong bits in a table, which says which bits of the starting suffix to flip to correct them.
+ * </ol>
+ * One table serves all names, because a slot is a CRC of the name. Flipping a given bit of the suffix always flips the
+ * same bits of the CRC, whatever precedes the suffix.
  *
- * <p>The suffixes must not change, because other releases of the library compute the same names.
+ * <p>The calculation must not change, because processes that run other versions of the library must get the same names.
  */
 public final class SameSlotNames {
 
@@ -29,7 +34,7 @@ public final class SameSlotNames {
         int unflipped = SlotHash.getSlot(encodeSuffixBytes(0));
         // Fill the table that says which suffix moves a key name into a wanted Cluster slot. The loop tries every
         // possible suffix. Several suffixes have the same effect on the slot, and the last one tried wins. Keep this
-        // order, because other releases of the library must choose the same suffix.
+        // order, because other versions of the library must choose the same suffix.
         for (int bits = 0; bits <= Character.MAX_VALUE; bits++) {
             SUFFIX_BITS_BY_DIFFERENCE[SlotHash.getSlot(encodeSuffixBytes(bits)) ^ unflipped] = (char) bits;
         }

@@ -64,8 +64,10 @@ final class SentinelEpochRanking {
         // The fastest Sentinel may have missed a failover, so collect more replies before sorting. Wait until a
         // majority has replied, and then give the rest a short grace period.
         Mono<RedisURI> majority = Flux.merge(replies).skip(replies.size() / 2).next();
-        // Start the grace period without a majority if the first Sentinel in the URI's list has replied. A Sentinel
-        // whose query fails is skipped, and the next one in the list takes its place.
+        // This method normally waits until a majority of the Sentinels has replied. If most Sentinels hang, that would
+        // delay connecting until their queries time out. So also accept a reply from the first Sentinel in the URI's
+        // list in place of a majority. If the query to that Sentinel fails, the next Sentinel in the list counts as the
+        // first.
         Mono<RedisURI> firstListed = Flux.concat(replies).next();
         return Mono.firstWithSignal(majority, firstListed)
                 .then(MultiServerReplyCollector.collectWithGracePeriod(replies, GRACE_PERIOD,

@@ -23,15 +23,18 @@ import reactor.core.publisher.Mono;
  * Disconnects from a primary that the Sentinels have replaced, even while that server still answers. An old primary may
  * go on accepting writes for as long as it is cut off from the Sentinels, and for some seconds after any failover.
  *
- * <p>The Sentinels are polled, because the ACL that the library documents does not allow subscribing to their events.
- * Each is polled over a connection that stays open, and replies with its <i>epoch</i>, a number that rises with each
- * failover. {@link SentinelFailoverDisconnectPolicy} interprets the replies. A Sentinel that does not answer is retried
- * every few seconds without limit, because it may later be the only one to report a failover.
+ * <p>This class polls the Sentinels to learn of a failover. It does not subscribe to their events, because the ACL
+ * rules recommended in this library's documentation do not allow that.
  *
- * <p>Other processes acquire locks on the old primary until they notice the failover too, and the new primary never
- * learns of those locks. After leaving the old primary, this process therefore delays its acquisitions by
- * {@link #ACQUISITION_HOLD_OFF}. In that time the other processes move to the new primary, find that their locks are
- * missing there, and cancel the work that runs under them.
+ * <p>Each Sentinel is polled over a connection that stays open. The Sentinel replies with its <i>epoch</i>, a number
+ * that rises with each failover. From these replies, {@link SentinelFailoverDisconnectPolicy} decides whether to
+ * disconnect. A Sentinel that does not answer is retried every few seconds without limit, because it may later be the
+ * only one to report a failover.
+ *
+ * <p>Other processes acquire locks on the old primary until they notice the failover too. The new primary never learns
+ * of those locks, so it would let this process acquire the same ones. After leaving the old primary, this process
+ * therefore delays its acquisitions by {@link #ACQUISITION_HOLD_OFF}. In that time the other processes move to the new
+ * primary, find that their locks are missing there, and cancel the work that those locks protected.
  */
 final class SentinelReplacedPrimaryDisconnector {
 

@@ -212,10 +212,10 @@ public final class SocketSession implements Answer.Origin {
                 } else if (replied.getOutput().hasError()) {
                     String error = replied.getOutput().getError();
                     if (RedisErrorKind.of(error).isServerNotWritable()) {
-                        // The server accepts no writes, so report this to refused(), which starts the search for the
-                        // new primary. refused() requires a copy of the command as an argument, to resend to that
-                        // primary. But this command must run only on the current socket. So pass a copy that is already
-                        // cancelled, and will never be sent.
+                        // The server accepts no writes, so call refused() to start looking for the new primary.
+                        // refused() also takes a command to send to that primary. Pass an already cancelled dummy, so
+                        // that nothing is sent. A real resend could reach another server, but the caller needs its
+                        // command to run on this one.
                         StoreCommand<R> noCopy = request.command(this);
                         noCopy.withdraw();
                         server().refused(replied, noCopy, error);

@@ -37,8 +37,8 @@ public final class UntracedSentinelCommand<T> extends Command<String, String, T>
     }
 
     /**
-     * Returns an empty context, to keep Lettuce from tracing this command. Lettuce would wrap a command without a
-     * context in a {@code CompleteableCommand}, and trace that wrapper.
+     * Returns a dummy trace context, to keep Lettuce from tracing this command. If a command provides no trace context
+     * at all, Lettuce wraps it in another command and traces that wrapper. Providing the dummy prevents the wrapping.
      */
     @Override
     public TraceContext getTraceContext() {

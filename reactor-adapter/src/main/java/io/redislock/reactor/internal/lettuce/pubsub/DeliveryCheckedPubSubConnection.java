@@ -110,9 +110,10 @@ final class DeliveryCheckedPubSubConnection extends RedisPubSubAdapter<String, S
                                 : period < PERIODS_PER_HEARTBEAT ? Mono.empty()
                                 : sendWithTimeout(checkKeyPrefix, (pubSub, unused) -> pubSub.ping())))
                 .repeat();
-        // Try a plain PUBLISH before publishing from a script, because its error shows better whether the command is
-        // missing or denied by the ACL. All processes send it to the same channel, so that denials add only one entry
-        // to ACL LOG.
+        // Test a plain PUBLISH before testing one inside a script. If the plain command fails, Redis says more clearly
+        // whether PUBLISH is unsupported or denied by the ACL.
+        // All processes use the same channel for this first test. Redis merges denials for one channel into a single
+        // ACL LOG entry, so the tests do not flood that log.
         Flux<KeyChangeSubscriptions> working = sendWithTimeout(findUnusedKeyOnServer(checkKeyPrefix), dialect::publish)
                 .then(Mono.defer(this::checkMessageDelivery))
                 .thenReturn(subscriptions)

@@ -14,7 +14,7 @@ import reactor.core.publisher.Mono;
 
 /**
  * The two kinds of Pub/Sub, classic and sharded, with their commands and channel names. The channel names must not
- * change, because other releases of the library use them too.
+ * change, or processes that run different versions of this library would miss each other's messages.
  */
 enum PubSubDialect {
 

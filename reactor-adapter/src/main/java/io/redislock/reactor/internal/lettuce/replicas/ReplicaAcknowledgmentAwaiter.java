@@ -69,8 +69,9 @@ public final class ReplicaAcknowledgmentAwaiter {
         // batcher that is created during shutdown gets closed.
         group.session.whenEnded().subscribe(null, null, () -> {
             batchers.remove(group, created);
-            // Stop waiting for replicas. Confirming a write takes one more command on the socket that sent the write,
-            // and that socket has closed.
+            // The socket has closed, but some of its writes may still be waiting for replicas. End those waits. To
+            // confirm a write, the batcher must first SET a temporary key on the same socket, which is now impossible.
+            // A new socket would not do, because it may lead to a server that lacks the write.
             created.close();
         });
         return created;

@@ -111,8 +111,8 @@ final class ReplicaWaitBatcher {
     }
 
     /**
-     * Starts waiting for the replicas to acknowledge a write whose reply has arrived on this session. The outcome is
-     * signalled to the sink.
+     * Starts waiting for the replicas to acknowledge a write, and later signals the outcome to {@code sink}. The
+     * primary must already have replied to the write, on the socket for which this batcher was created.
      */
     void addWrite(String key, Duration timeout, MonoSink<ReplicaWaitOutcome> sink) {
         PendingWrite write = new PendingWrite(key, sink);
@@ -128,9 +128,9 @@ final class ReplicaWaitBatcher {
 
     private synchronized boolean tryEnqueue(PendingWrite write, Duration timeout) {
         if (!closed) {
-            // Fail this write if the replicas have not acknowledged it within the timeout. To save scheduler tasks,
-            // timers of similar length share one task. The second argument, the next whole second above the timeout,
-            // only selects that task. The timer still fires after the exact timeout.
+            // Set a timer that fails this write if the replicas have not acknowledged it within the timeout. The second
+            // argument does not change when the timer fires. It only groups timeouts of similar length into one queue,
+            // which is cheaper than scheduling each timer separately.
             timeouts.set(write, Duration.ofSeconds(timeout.toSeconds() + 1), timeout);
             pendingWrites.add(write);
         }
@@ -151,14 +151,17 @@ final class ReplicaWaitBatcher {
             return;
         }
         Predicate<String> isOnTheServer = key -> connections.to(key) == session.server();
-        // Choose one lock of the batch. The marker, a temporary key, normally goes into that lock's Cluster slot.
-        // Writes to one slot may keep failing, for example during a migration, which would hold up the whole batch. So
-        // switch to the batch's next lock after every two failures.
+        // To confirm a batch of lock writes with one WAIT, this method first writes a temporary key. Choose the lock in
+        // whose Cluster slot that key normally goes. Writing to one slot may keep failing, for example during a
+        // migration, which would hold up the whole batch. So move on to the next lock after every two failures.
         String lock = batch.get(failures / 2 % batch.size()).key;
-        // If the last try used a lock's slot and Redis answered with a redirect, use any slot that this server owns.
+        // Choose a name for the temporary key that is written before WAIT. The name normally hashes to the lock's
+        // Cluster slot. If Redis redirected the previous try with such a name, that slot may be moving to another
+        // server. In that case, choose a name in any slot that this server owns.
         SameServerProofKey marker = redirected ? SameServerProofKey.inAnySlotOfServer(lock, isOnTheServer)
                 : SameServerProofKey.inSlotOfLock(lock, isOnTheServer);
-        // Set the marker after the batch of writes. A replica that has the marker also has the whole batch.
+        // Set a temporary Redis key, the marker, on the connection that has already sent the lock writes. Replicas
+        // apply writes in order, so a replica that has the marker also has all those writes.
         Mono<Void> marked = Mono.defer(() -> marker.writeInSession(session))
                 .onErrorMap(RedisCommandExecutionException.class, error -> mapMarkerError(error, redirected));
         Mono.defer(this::getOrOpenConnection)

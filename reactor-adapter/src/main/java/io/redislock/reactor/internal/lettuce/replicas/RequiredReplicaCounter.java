@@ -30,14 +30,13 @@ final class RequiredReplicaCounter {
     private static final long FULL_INFO_INTERVAL_NANOS = Duration.ofSeconds(1).toNanos();
 
     /**
-     * What is known about a replica that is online, but has not acknowledged any write yet. It serves to decide whether
-     * the replica is still loading a snapshot.
+     * The evidence for deciding whether a replica is still loading a snapshot. It is collected for each replica that is
+     * online, but has not acknowledged any write yet.
      *
      * @param snapshotsBefore how many snapshots the primary had sent before this replica appeared. If a later INFO
      *     shows a higher number, the new snapshot probably went to this replica.
-     * @param totalWait the total duration of the WAIT commands that have timed out since this replica appeared. A
-     *     replica that contacts the primary in that time, yet acknowledges nothing, is taken to be loading.
-     * @param loading whether the replica is taken to be loading, because of a new snapshot or such a contact
+     * @param totalWait the total duration of the WAIT commands that have timed out since this replica appeared
+     * @param loading whether the replica is taken to be loading, so that writes need not wait for it
      */
     private record SnapshotLoadingEvidence(long snapshotsBefore, Duration totalWait, boolean loading) {
 
