@@ -59,9 +59,9 @@ public final class LibraryThreads implements InlineOrOffloadExecutor {
     private final OnDemandThreadScheduler signalThread = new OnDemandThreadScheduler("redislock-signal", false,
             this::isRetained);
     /**
-     * The thread that delivers signals to the application when a Lettuce event loop is overloaded. Reactor allows
-     * {@code block()} on those event loops, so this thread allows it too. Otherwise a subscriber that blocks would work
-     * on the event loop, and fail only under load, when its signal is moved to this thread.
+     * The thread that calls the application's subscribers in place of a Lettuce event loop that is overloaded. Reactor
+     * allows {@code block()} on Lettuce's event loops, so this thread allows it too. Otherwise a subscriber that calls
+     * {@code block()} would normally succeed, but would throw under heavy load.
      */
     private final OnDemandThreadScheduler overflowThread = new OnDemandThreadScheduler("redislock-overflow", true,
             this::isRetained);

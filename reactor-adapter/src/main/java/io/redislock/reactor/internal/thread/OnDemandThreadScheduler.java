@@ -28,8 +28,9 @@ import reactor.core.scheduler.Schedulers;
 public final class OnDemandThreadScheduler implements Scheduler {
 
     /**
-     * A dummy period, for scheduling a one-time task as a periodic task. The value has no effect, because the task
-     * cancels itself on its first run.
+     * The period that this scheduler passes to {@code scheduleWithFixedDelay}. The value has no effect, because each
+     * task cancels itself on its first run. Tasks are scheduled as periodic only because tracing agents would otherwise
+     * run them in the trace of the code that scheduled them.
      */
     private static final long UNUSED_PERIOD = 1;
 

@@ -9,36 +9,37 @@ import reactor.core.scheduler.Schedulers;
 import reactor.util.context.ContextView;
 
 /**
- * A snapshot of the trace that is current when a caller subscribes. The library uses the snapshot to run code in that
- * trace later, on another thread.
+ * Remembers the trace that is current when a caller subscribes. The library can then run code in that trace later, on
+ * another thread.
  *
  * <p>A tracing agent ties the current trace to the thread, but this library often acts for one caller on another
- * caller's thread. For example, the thread that releases A's lock also acquires the lock for B. Without the snapshot,
- * B's command would appear in A's trace.
+ * caller's thread. For example, the thread that releases A's lock also acquires the lock for B. Without this class, B's
+ * command would appear in A's trace.
  *
- * <p>This class needs no dependency on the agent, because agents register a hook with
- * {@code Schedulers.onScheduleHook}. The hook wraps a {@code Runnable}, and the wrapper always runs in the trace that
- * was current when the wrapper was created. A snapshot is such a wrapper. The code to run is not yet known when the
- * snapshot is taken, so the wrapped {@code Runnable} is a stand-in. {@link #runInTrace} later hands the real code to
- * the stand-in and runs the wrapper.
+ * <p>This class needs no dependency on the agent, because agents plug into Reactor. With an agent installed,
+ * {@code Schedulers.onSchedule(task)} returns a wrapper that runs the task in the trace in which the wrapper was
+ * created. Each instance of this class holds one such wrapper.
  *
- * <p>Use a snapshot only on a connection's event loop, or on the scheduler configured for the locks. Some agents clear
- * the thread's trace when the wrapper returns, so an application's thread would lose its own trace.
+ * <p>Switch to the remembered trace only on a connection's event loop, or on the scheduler configured for the locks.
+ * Some agents clear the thread's trace when the wrapper returns, so an application's thread would lose its own trace.
  */
 public final class CallerTracingContext {
 
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
     /**
-     * Passes the code to run from {@link #runInTrace} to {@link #STEP_RUNNER}, which takes no arguments. This is a
-     * thread-local because several threads may run code in the same trace at once.
+     * Holds the code that {@link #runInTrace} is about to run in a caller's trace.
+     *
+     * <p>A tracing agent captures a trace by wrapping a {@code Runnable}, at a time when the code to run is not yet
+     * known. So the agent is given a fixed {@code Runnable}, {@link #STEP_RUNNER}, which runs whatever it finds in this
+     * field. The field is a thread-local because several threads may run code in the same trace at once.
      */
     private static final ThreadLocal<@Nullable Runnable> PENDING_STEP = new ThreadLocal<>();
     private static final Runnable STEP_RUNNER = () -> {
         runPendingStep();
-        // The caller's code has returned normally, but the tracing agent's wrapper around this Runnable may still
-        // throw. runInTrace uses PENDING_STEP to tell where an exception came from. Null means the caller's code, and
-        // the exception is rethrown. Non-null means the agent, and the exception is only logged. So store a no-op to
-        // mark any later exception as the agent's.
+        // The line above took a task out of the thread-local PENDING_STEP and ran it. If the task throws, PENDING_STEP
+        // stays null, and runInTrace rethrows the exception.
+        // Here the task has succeeded, but the tracing agent's code around this Runnable may still throw. Put an empty
+        // task into PENDING_STEP, so that runInTrace finds it non-null and only logs the agent's exception.
         PENDING_STEP.set(() -> { });
     };
     private static final AtomicBoolean AGENT_DETECTED = new AtomicBoolean();
@@ -75,12 +76,11 @@ public final class CallerTracingContext {
 
     private static @Nullable CallerTracingContext ofCurrentThread() {
         try {
-            // Capture the thread's trace through the hook that a tracing agent registers with
-            // Schedulers.onScheduleHook. onSchedule applies that hook, and returns a wrapper that runs the task in the
-            // captured trace.
-            // Agents also install a second hook, on Reactor operators, but that hook is not enough. It restores a trace
-            // only during a signal such as onNext. It also cannot clear a thread's trace, so an untraced caller's
-            // commands could appear in another caller's trace.
+            // Capture the current trace by passing a Runnable to Schedulers.onSchedule. If a tracing agent has
+            // installed a schedule hook, the result is a wrapper that runs the Runnable in this trace.
+            // Agents also instrument Reactor's operators, but the library cannot rely on that alone. The instrumented
+            // operators restore a trace only during signals such as onNext. They also never clear a thread's trace, so
+            // an untraced caller's commands could appear in another caller's trace.
             Runnable wrapped = Schedulers.onSchedule(STEP_RUNNER);
             return wrapped == STEP_RUNNER ? null : new CallerTracingContext(wrapped);
         } catch (RuntimeException thrown) {
@@ -97,9 +97,11 @@ public final class CallerTracingContext {
      */
     public static @Nullable CallerTracingContext of(ContextView context) {
         CallerTracingContext own = context.getOrDefault(CallerTracingContext.class, null);
-        // An untraced call may run on a thread that carries another caller's trace. Return emptyContext to hide that
-        // trace, but only while a tracing agent is active. An agent can stop at any time, so check for one on each
-        // call: ofCurrentThread() returns null if no agent is active.
+        // A call without a trace may run on a thread that carries another caller's trace. To keep the call out of that
+        // trace, return emptyContext, which was captured on a thread that had no trace.
+        // If the tracing agent has stopped since then, there is no trace to keep out of, so return null instead. To
+        // find out whether the agent still runs, try to capture a trace: ofCurrentThread() returns null without an
+        // agent.
         return own != null || emptyContext == null || ofCurrentThread() == null ? own : emptyContext;
     }
 

@@ -71,8 +71,11 @@ abstract class AcquireCall {
     }
 
     /**
-     * Sets a task to run when this call begins to wait for a busy key. It also runs when the call gives up on a busy
-     * key, because the application may be waiting in a retry loop of its own. Set the task before subscribing.
+     * Sets a task to run when this call begins to wait for a busy key, for example a check for deadlocks. Set the task
+     * before subscribing.
+     *
+     * <p>The task also runs when the call gives up on a busy key. The application may then retry the call in a loop,
+     * which can deadlock just as waiting can.
      */
     public void setWaitingCallback(Runnable task) {
         waitingCallback = task;
@@ -242,11 +245,12 @@ abstract class AcquireCall {
     void signalUnavailable(Throwable reason) {
         Throwable failure = Unavailable.unavailable(key, reason);
         dispatchSignal(() -> {
-            // A StoreFailure is recorded as an outage. Choose which kind of success will end that outage.
-            // - If the failure has no cause, even the reply "busy" normally ends the outage.
-            // - If the failure has a cause, only a successful write ends the outage. The cause is not inspected, so
-            //   assume the worst: an error reply such as "out of memory". A Redis that is out of memory can still reply
-            //   that a lock is busy, so such a reply would not prove recovery.
+            // If this call failed because of Redis, the library records an outage, which lasts until a later command
+            // succeeds. Choose which kind of command must succeed:
+            // - If getCause() is null, as after the library's own timeout, Redis normally just has to reply again. So
+            //   an attempt to acquire a lock is enough, even if the reply is "busy".
+            // - Otherwise the cause may be an error reply such as "out of memory". In that state, Redis rejects writes
+            //   but can still reply "busy". So only a successful write proves that Redis has recovered.
             CallKind kind = reason.getCause() == null ? CallKind.ATTEMPT : CallKind.WRITE;
             environment.signals().outages().onFailure(kind, key.name(), reason);
             if (failure instanceof LockUnavailableException unavailable) {

@@ -6,14 +6,15 @@ import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides when this process tries again to acquire a busy key. It sends no commands itself. Not thread-safe.
+ * Decides when this process tries again to acquire a busy key. This class sends no commands itself, and is not
+ * thread-safe.
  *
- * <p>The process normally tries again only after one of these events (rule 3 in the package's documentation):
+ * <p>The process normally tries again only after one of these events:
  * <ul>
- *   <li>A waiting call's retry delay ends. Only this case counts against the call's limit on retries.
- *   <li>This process sends a release of the key, or loses its own lease on the key.
- *   <li>The key changes. {@link KeyChangeBackoff} may add a short delay.
- *   <li>The holder's lease expires. The process waits one more millisecond.
+ * <li>A waiting call's retry delay ends. Only this case counts against the call's limit on retries.
+ * <li>This process sends a release of the key, or loses its own lease on the key.
+ * <li>The key changes in Redis. If changes come in quick succession, the process may pause between attempts.
+ * <li>The holder's lease expires. The process allows an extra millisecond, because {@code PTTL} rounds the time left.
  * </ul>
  */
 final class AttemptPacer {
@@ -104,9 +105,10 @@ final class AttemptPacer {
     }
 
     /**
-     * Asks for an attempt to acquire the key, unless this process has sent one within the last {@code retryDelay}.
-     * Called when a waiter that is not first in line wants to retry, and only if Redis does not report changes of the
-     * key.
+     * Requests an attempt to acquire the key, unless this process has made one within the last {@code retryDelay}.
+     *
+     * <p>This method is used only when Redis's change notifications are unavailable, so that the process must poll to
+     * notice a release. The first waiting call may have a long retry delay, so the calls behind it request polls too.
      */
     void requestPollUnlessRecentlyAttempted(Duration retryDelay, long now) {
         pollDue |= now - lastAttemptNanos >= retryDelay.toNanos();

@@ -70,11 +70,11 @@ final class CrossProcessFairness {
         if (isFirstInQueue() || !mustQueue(first, now)) {
             return entry.turn.fairnessPauseEndNanos();
         }
-        // Processes queue for the lock in Redis, and this process is not known to be first. After joining the queue, a
-        // process needs a reply from Redis to learn its position, and that reply may be slow. So allow a retry that is
-        // due while the position is still unknown.
-        // Do not allow a call's first attempt. A caller that takes the lock in a loop rejoins the queue with each call.
-        // Each first attempt would be sent before Redis replied, so that caller would always jump the queue.
+        // This process must wait for its turn in the queue of processes in Redis. After joining, it learns its position
+        // only from Redis's reply, which may be slow. While the position is unknown:
+        // - A call that has already waited for a retry delay may try for the lock when its retry is due.
+        // - A new call must wait. Otherwise a caller that takes the lock in a loop would always jump the queue: each of
+        //   its calls would rejoin the queue, and take the lock before learning the position.
         return first.isAwaiting() && first.hasRetried() && !isNodeInState(ProcessQueueNode.State.BEHIND) ? now
                 : Nanos.NEVER;
     }
@@ -204,12 +204,12 @@ final class CrossProcessFairness {
      * If that keeps happening, this method assumes that the queue has split, and repairs it.
      *
      * <p>Each process watches only the queue entry directly ahead of its own. If an entry in the middle expires, the
-     * process behind that entry wrongly believes that it is first. The queue then has a front part and a rear part,
-     * whose first processes compete for the lock. There is still only one place to join: the end of the rear part.
+     * process behind that entry wrongly believes that it is first. Two processes are then "first", and compete for the
+     * lock.
      *
-     * <p>This process may be first in either part. As a repair, it keeps its place and also joins the queue a second
-     * time. Every process leaves the queue when it gets the lock, and can rejoin only behind that second entry. So the
-     * entries ahead drain away, and the competitors wait in a single line until this process has had the lock.
+     * <p>As a repair, this process keeps its place, and adds a second entry at the very end of the queue. Each
+     * competitor leaves the queue when it gets the lock, and can rejoin only at the end. There it has to wait behind
+     * the second entry. So this process soon has no competitors left, and gets the lock.
      */
     private void countLostRaceAndRepairSplitQueue(Waiter first, long now) {
         if (lostRaces++ == 0) {
@@ -218,9 +218,11 @@ final class CrossProcessFairness {
         // Tolerate it for a while if other processes get the lock out of turn, because they need time to discover the
         // queue.
         if (lostRaces >= MAX_LOST_RACES && now - losingSinceNanos > CrossProcessContentionState.RETENTION_NANOS) {
-            // Other processes seem to keep overtaking this process, although it is first in the queue. Add a second
-            // entry for this process at the back, so that they must wait behind it when they next join. Keep the first
-            // place too, because this may be a false alarm: a holder that renews its lock looks just like a new holder.
+            // This process is first in the queue, but keeps finding the key busy after the key has changed. Another
+            // process probably believes that it is first too, and keeps winning. That process rejoins at the back of
+            // the queue after each win, so add a second entry there to make it wait behind this process.
+            // Keep the original place too, because this may be a false alarm: the key also changes when its holder
+            // merely renews the lock.
             replaceOrRemoveExtraNode(joinQueue(first));
         }
     }

@@ -19,22 +19,27 @@ import java.time.Duration;
  * others is "busy".
  *
  * <p>Each waiter still has its own retry delay, wait limit and command timeout, as if it sent its own commands. A
- * waiter needs an answer when it arrives, after each retry delay, and one last time at its wait limit. Each time, the
- * waiter stays in the state {@code AWAITING} until this class answers with the lock, "busy" or an error. After "busy",
- * the waiter sleeps until it needs the next answer, or gives up if it has no time or retries left.
+ * waiter goes through these steps:
+ * <ol>
+ * <li>The waiter joins the line, and is at once due to try for the lock. This state is called {@code AWAITING}.
+ * <li>This class answers the waiter with the lock, an error or "busy". The lock or an error ends the wait.
+ * <li>After "busy", the waiter gives up if it has no time or retries left. Otherwise it sleeps until its retry delay or
+ *     its wait limit ends. The waiter is then due again, and step 2 repeats.
+ * </ol>
  *
  * <p>A waiter should not hear "busy" about a key that it could have had. So this class normally reports "busy" only in
  * these cases:
  * <ul>
  * <li>This process holds the key.
  * <li>Another waiter is ahead in line.
- * <li>Redis has replied "busy" since the waiter arrived.
+ * <li>Redis has replied "busy" since the waiter joined the line.
  * <li>This process is letting other processes go first, and the waiter has time and retries left.
  * </ul>
  *
- * <p>After each event, the key's {@link LockEntry} calls {@link #runDueActions} while holding its monitor. So this
- * class must not send commands or signal subscribers directly. It adds those actions to the {@link Steps}, which run
- * after the monitor is released.
+ * <p>The key's {@link LockEntry} receives events such as a new waiter, a reply from Redis or a timer that fires. After
+ * each event, the entry calls {@link #runDueActions} while holding its monitor. So this class must not send commands or
+ * signal subscribers directly. It adds those actions to a list ({@link Steps}), which runs after the monitor is
+ * released.
  *
  * <p><b>Helpers.</b>
  * <ul>
@@ -130,8 +135,8 @@ final class KeyWaiters {
                 failWaiterAsClosed(first);
                 continue;
             }
-            // A waiting writer keeps new readers out with a short-lived mark in Redis. The result is the time at which
-            // that mark must be renewed, or NEVER if there is none.
+            // While a writer waits, it keeps new readers out with a short-lived mark in Redis. renewalNanos is the time
+            // at which this process must renew its mark, or NEVER if it has set none.
             long renewalNanos = fairness.updateQueueNodeAndWriterMark(first, now);
             Attempt attempt = attemptTracker.currentAttempt();
             // Only one command to acquire the key may be outstanding. If no call wants the lock any more and the
@@ -167,9 +172,10 @@ final class KeyWaiters {
             // The first waiter has not got the key yet, and the other waiters must not overtake it. So those whose
             // retry is due are told "busy", normally without asking Redis.
             for (Waiter behind; (behind = waiters.awaitingBehindFirst(Nanos.NEVER)) != null;) {
-                // A call further back in line is about to give up. But both it and the first call want a read lock or a
-                // permit, and Redis might grant both. So try to acquire the key now, even if it is another process's
-                // turn. Otherwise the call could fail although a read lock or permit was available.
+                // This process may be holding back its attempt to let other processes go first. Meanwhile a call
+                // further back in this process's own line may run out of time, although a read lock or permit is free
+                // for it. In that case, stop holding back and send the attempt for the first call in line. Redis can
+                // grant several read locks or permits at once, so both calls may succeed.
                 if (mustAttemptBeforeReportingBusy(behind, first, now)) {
                     startAttempt(first, now);
                     return renewalNanos;
@@ -216,17 +222,17 @@ final class KeyWaiters {
     }
 
     /**
-     * Returns whether to try once more to acquire the key, before the waiting call {@code behind} gives up with "busy".
-     * Readers and permit holders can hold a key together, so Redis might admit both {@code first} and {@code behind}.
-     * The result is true if all of these conditions hold:
+     * Returns whether to try once more to acquire the key, before a waiting call gives up with "busy". That call is not
+     * first in line, but Redis can grant read locks or permits to several calls at once. The result is true if all of
+     * these conditions hold:
      * <ul>
-     * <li>{@code behind} has no waiting time or retries left.
-     * <li>Both calls want a read lock or a permit.
-     * <li>{@code first}, which must be served before {@code behind}, still has a chance of getting the key.
+     * <li>The call has no waiting time or retries left.
+     * <li>Both that call and the first call in line want a read lock or a permit.
+     * <li>Neither the last attempt nor the holders in this process show that the key is busy for the first call.
      * </ul>
      *
-     * @param behind a call further back in the line of calls that wait for the key
-     * @param first the first call in that line
+     * @param behind the call that may have to give up
+     * @param first the first of the calls in this process that wait for the key
      */
     private boolean mustAttemptBeforeReportingBusy(Waiter behind, Waiter first, long now) {
         return !behind.mayWait(now) && first.sharing().isShared() && behind.sharing().isShared()
@@ -235,9 +241,9 @@ final class KeyWaiters {
 
     private void startAttempt(Waiter first, long now) {
         if (!first.isAwaiting()) {
-            // Each call counts its attempts for the lock listeners, normally when it arrives or wakes up to retry. This
-            // call is still sleeping between retries: an event, such as a change of the key, has triggered an extra
-            // attempt. Count that attempt here, or it would be missing from the total.
+            // Lock listeners are told how many attempts a call has made. That count normally rises when the call
+            // starts, and each time it wakes up to retry. Here the call is still asleep, and an event such as a change
+            // of the key has triggered an extra attempt. So count the extra attempt now.
             first.countAttempt();
         }
         pacer.onAttemptStarted(first.sharing(), holders.isBusyFor(first), now);
@@ -282,9 +288,9 @@ final class KeyWaiters {
         int granted = grantLeasesToWaiters(attempt, answer);
         attempt.releaseUnused(granted, answer, steps);
         if (reply.acquired() && granted == 0) {
-            // Redis gave this process the lock, but no waiting call could use it, for example because it had expired
-            // before the reply arrived. So try again, but let the calls' command timeouts keep running. If each such
-            // reply restarted the timeouts, a call whose lock always expires too soon would retry forever.
+            // Redis granted the lock, but no waiting call received it. For example, the lock may have expired before
+            // the reply arrived. So try again, but do not restart the waiting calls' command timeouts. Otherwise a call
+            // would retry forever if its lock always expired before the reply.
             attemptTracker.repeatAttemptWithoutRestartingTimeouts(now, now);
             return;
         }
@@ -358,11 +364,12 @@ final class KeyWaiters {
                 case HOLDER_EXPIRED -> !first.hasTimeToAskAgain(now);
             };
             if (!first.isAwaiting() || !blocked) {
-                // Calls behind the first in line may also be waiting for an answer (the lock or "busy"). They must not
-                // overtake the first call, so "busy" is a valid answer for them even if the key is free.
+                // Now handle the calls further back in line that are due to try for the lock, rather than asleep until
+                // a retry. They must not overtake the first call.
                 // - If the key is busy for the first call, tell them all "busy" now.
-                // - Otherwise let them wait for the next attempt, which may get them the lock too. But a call is owed
-                //   an answer within its command timeout, so tell "busy" to those that arrived longer ago than that.
+                // - Otherwise let them wait for the next attempt, which can acquire read locks or permits for several
+                //   calls at once. But do not let that wait drag on: once a call is older than its command timeout,
+                //   tell it "busy".
                 for (Waiter behind; (behind = waiters.awaitingBehindFirst(blocked ? Nanos.NEVER : now)) != null;) {
                     rescheduleOrRejectAsBusy(behind, now);
                 }
@@ -447,9 +454,11 @@ final class KeyWaiters {
     }
 
     /**
-     * Gives up an acquire command that has timed out, so that the next one can be sent. Also releases the key, which
-     * the command may have acquired. Called only once the release can no longer overtake that command. A reply that
-     * still arrives afterwards is ignored.
+     * Gives up an acquire command that has timed out, so that the next one can be sent. Also releases the key, because
+     * the command may have acquired it. Any later reply to the command is ignored.
+     *
+     * <p>Call this method only after the Redis client has finished with the command, for example by failing it. A
+     * release that is sent earlier could reach Redis before the command, and the key would stay locked.
      */
     void endAndReleaseTimedOutAttempt(Attempt attempt, long now) {
         if (attempt == attemptTracker.currentAttempt()) {
