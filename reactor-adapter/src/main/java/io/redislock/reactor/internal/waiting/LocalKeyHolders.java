@@ -133,9 +133,9 @@ final class LocalKeyHolders {
         if (!allChecked) {
             checkOwnershipOfAll(steps);
         } else if (oldest != null) {
-            // The remaining holders have already been told to verify their leases, for example after an earlier loss.
-            // But the key may have been deleted since then without Redis reporting it. All these leases are stored in
-            // that one key, so any holder would notice the deletion. Therefore only the oldest holder verifies again.
+            // All holders were already told to verify their leases, and Redis has reported no change of the key since.
+            // But Redis does not report every change, so the key may have been deleted in the meantime. A deletion ends
+            // all leases at once, so one check is enough to detect it: only the oldest holder verifies again.
             steps.then(oldest::keyChanged);
         }
     }

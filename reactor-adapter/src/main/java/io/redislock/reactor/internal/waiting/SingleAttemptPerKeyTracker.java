@@ -46,8 +46,8 @@ final class SingleAttemptPerKeyTracker {
     private State state = State.IDLE;
     private @Nullable Attempt attempt;
     /**
-     * The time since which a reply from Redis has been outstanding. The command timeouts of the calls that were already
-     * waiting count from this time. Meaningless in the state IDLE.
+     * The moment at which this process began to wait for Redis to reply to an attempt to acquire the key. A call's
+     * command timeout is measured from this moment, unless the call started later. Meaningless in the state IDLE.
      */
     private long silentSinceNanos;
     /** The time of the next check for waiters that have timed out. No waiter's timeout ends earlier. */
@@ -112,9 +112,10 @@ final class SingleAttemptPerKeyTracker {
      * repeated at {@code againAtNanos}.
      */
     void onAttemptFailed(long now, long againAtNanos) {
-        // Every call that waits for the key times out if Redis stays silent for too long, even if the command was sent
-        // for another call. An error counts as a reply, so measure the silence from now. The next check for timeouts
-        // need not be moved: if it comes too early, it just schedules another check.
+        // All calls that wait for this key depend on one acquire command at a time, and they time out if Redis stays
+        // silent for too long. That command has just failed with an error, which counts as a reply, so measure the
+        // silence from now. The next check for timeouts may now come too early, but then it just schedules another
+        // check.
         silentSinceNanos = now;
         state = State.MUST_REPEAT;
         attempt = null;

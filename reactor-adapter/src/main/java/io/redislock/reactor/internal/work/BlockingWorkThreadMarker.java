@@ -70,9 +70,11 @@ public final class BlockingWorkThreadMarker {
     }
 
     /**
-     * Records which of the application's blocking functions the current thread works for, or none if {@code null}. The
-     * thread's lock calls then count as made by that function. Returns the previous marker, which the caller must
-     * restore.
+     * Sets the current thread's marker, and returns the previous marker, which the caller must restore.
+     *
+     * <p>A marker identifies a blocking function that runs under a lock, such as a {@code withLockCallable} callback.
+     * The library treats lock requests from a marked thread as coming from that function. Passing {@code null} removes
+     * the marker.
      */
     public static @Nullable BlockingWorkThreadMarker swapCurrent(@Nullable BlockingWorkThreadMarker function) {
         BlockingWorkThreadMarker previous = CURRENT.get();
@@ -102,20 +104,23 @@ public final class BlockingWorkThreadMarker {
      */
     static @Nullable WorkScope scopeOfCurrentThread() {
         BlockingWorkThreadMarker current = current();
-        // The marker can also be set on a thread that is not running the blocking function. When the function requests
-        // a second lock, the library copies the marker to the thread that delivers that lock. The copy serves only to
-        // avoid scheduling follow-up calls on the function's blocked thread. The delivering thread may also run
-        // unrelated code, such as other subscribers of a Mono.cache. That code must not count as holding the function's
-        // lock, so return the scope only on the function's own thread.
+        // A blocking function that holds one lock may request a second lock, and the result may arrive on another
+        // thread. The library marks that thread as acting for the function, only so that lock requests made there avoid
+        // the function's blocked scheduler. But that thread may also run unrelated code, such as other subscribers of a
+        // Mono.cache. Such code must not count as holding the first lock, so return null on every thread except the
+        // function's own.
         return current != null && current.thread == Thread.currentThread() ? current.scope : null;
     }
 
     /**
-     * Returns the scheduler for a task of a lock call. This is normally {@code wanted}. If the lock call comes from a
-     * blocking function on that same scheduler, it is a pool of spare threads instead. Otherwise the task could be
-     * queued behind the function that waits for it, and deadlock.
+     * Returns the scheduler on which a lock call, such as {@code withLockCallable}, runs its callback or delivers its
+     * result. This is normally {@code wanted}.
      *
-     * @param level selects the pool of spare threads; see {@link #chooseNestingLevel}
+     * <p>The lock call may come from a blocking function that holds another lock and occupies a thread of
+     * {@code wanted}. A task queued behind that function would never run, because the function waits for the task. In
+     * that case, this method returns one of the library's own thread pools.
+     *
+     * @param level selects which of the library's thread pools is used; see {@link #chooseNestingLevel}
      * @param call the Reactor context of the lock call
      */
     static Scheduler chooseDeadlockFreeScheduler(Scheduler wanted, int level, ContextView call) {
@@ -125,11 +130,13 @@ public final class BlockingWorkThreadMarker {
     }
 
     /**
-     * Returns the nesting level of a lock call. Each level has its own pool of fallback threads.
+     * Returns the number that selects one of the library's own thread pools for a call such as
+     * {@code withLockCallable}. The call's callback or result delivery uses that pool if the usual scheduler is busy or
+     * could deadlock.
      *
-     * <p>The level is normally zero. A call made inside a blocking function (application code that blocks under a lock)
-     * gets a positive level that no enclosing function uses. Those functions may be waiting for the call, so sharing
-     * their pool could deadlock.
+     * <p>The number is normally zero. A call made inside blocking callbacks that hold other locks gets a positive
+     * number that none of those callbacks uses. If they all used one pool, the outer callbacks could occupy every
+     * thread while waiting for the inner call, and deadlock.
      */
     static int chooseNestingLevel(ContextView call) {
         if (findWaitingCaller(call, blocked -> true) == null) {

@@ -22,8 +22,9 @@ import reactor.util.context.ContextView;
  *     transactions find the enclosing work there.
  * <li>{@code CallContext} is set by operators such as {@code withLock} and {@code singleFlight} when they request a
  *     lock. It names the work that will run under that lock.
- * <li>{@code UsingWhenLocksToRelease} is set by {@code RedisLock.usingWhen} for its acquisition. It is told of each
- *     acquired lock, and releases that lock even if a Reactor operator drops it.
+ * <li>{@code UsingWhenLocksToRelease} is set by {@code RedisLock.usingWhen} for its acquisition. An operator such as
+ *     {@code filter} may discard an acquired lock before it reaches {@code usingWhen}. This entry records each acquired
+ *     lock, so that a discarded lock is released too.
  * <li>{@link WorkEnd} is set by {@code withLock} for its release. It says that the work has succeeded, so the lease may
  *     pass directly to the next waiting call in this process.
  * <li>{@link BlockingWorkThreadMarker} is set by {@link ThreadLocalRestoringSubscriber}. It says that the call comes
@@ -36,9 +37,9 @@ import reactor.util.context.ContextView;
  * <li>{@code SingleFlight.SelfDeadlockDetectionKey} is set by {@code ValueLookupAndComputation} for the computation of
  *     a {@code singleFlight}. It reveals a nested call for the same key, which would wait for itself.
  * <li>{@link ExpectedLockDeletionMarker} is set by the Spring Boot starter for the lock under which it loads a cache
- *     entry. Evicting the entry deletes that lock on purpose, so the library reports a normal release instead of a lost
- *     lock. Such a lock also never passes directly to the next waiting call, because an eviction aimed at the previous
- *     holder would hit the new one.
+ *     entry. Evicting the entry deletes that lock's Redis key on purpose, so the library reports a normal release
+ *     instead of a lost lock. Such a lock also never passes directly to the next waiting call. That call would take
+ *     over the same Redis key, which an eviction may already have deleted.
  * <li>{@code TimeUntilFreeAfterRevoke} is set by the Actuator endpoint when it revokes a lock. The {@code revoke} call
  *     stores in it how long the key will take to become free.
  * <li>Micrometer's observation of the held lock is set by {@code ObservedLock} for the work, through the method
@@ -56,15 +57,15 @@ import reactor.util.context.ContextView;
  * @param inheritedScope the innermost work whose Reactor context the call has inherited; that work may have ended
  * @param acquiringScope the work that will run under the requested lock; {@code null} for a plain {@code acquire},
  *     which has no work
- * @param ownedByUsingWhen whether the lock is acquired for a {@code RedisLock.usingWhen}, which releases the lock even
- *     if an operator drops it on the way
+ * @param ownedByUsingWhen whether the lock is acquired for a {@code RedisLock.usingWhen}, which is then responsible for
+ *     releasing the lock
  * @param multiKeyCallbacks the callbacks for this key if the caller acquires several keys together; otherwise
  *     {@code null}
  * @param hasAdmissionPriority whether the call continues an operation that load shedding has already let in, as the
- *     second key of a {@code withLocks} does. Load shedding then favors it, like a call from running work.
- * @param awaitedByRunningWork whether the library makes this call on behalf of running work. For example,
- *     {@code singleFlight} acquires one lock for all its callers, and one of those callers may be running work.
- *     Shutdown lets running work finish, so it still accepts such a call.
+ *     second key of a {@code withLocks} does. Load shedding then prefers this call to new operations.
+ * @param awaitedByRunningWork whether code that already holds another lock is waiting for the result of this call. For
+ *     example, {@code singleFlight} acquires one lock for all its callers, and one of those callers may be inside a
+ *     {@code withLock}. Shutdown lets code that holds a lock finish, so it still accepts such a call.
  */
 public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScope acquiringScope,
         boolean ownedByUsingWhen, @Nullable MultiKeyCallbacks multiKeyCallbacks, boolean hasAdmissionPriority,
@@ -98,14 +99,17 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
     }
 
     /**
-     * Reads the {@code CallContext} from a Reactor context, and uses default values if none is stored. The result's
-     * {@link #inheritedScope} is always the context's current {@link WorkScope} entry, or {@code null} if it has none.
+     * Returns the {@code CallContext} that is stored in the given Reactor context, or default values if none is stored.
+     *
+     * <p>The stored value of {@link #inheritedScope} may be outdated. So this method takes that one field from the
+     * Reactor context's separate {@link WorkScope} entry, or sets the field to {@code null} if there is no such entry.
      */
     public static CallContext of(ContextView context) {
         CallContext call = Objects.requireNonNull(context.getOrDefault(CallContext.class, EMPTY));
-        // The context's WorkScope entry identifies the withLock that encloses this code. The field inheritedScope is
-        // only a copy of that entry, made when the CallContext was stored. A nested withLock or a Context.putAll may
-        // have replaced the entry since then, so update the copy if it differs.
+        // The Reactor context has two separate entries: a CallContext, and a WorkScope that identifies the enclosing
+        // withLock. The CallContext keeps a copy of the WorkScope in its field inheritedScope. A nested withLock or a
+        // Context.putAll can replace the WorkScope entry alone. The copy would then identify the wrong withLock, so
+        // update the copy if it differs.
         WorkScope work = WorkScope.current(context);
         return work == call.inheritedScope ? call
                 : new CallContext(work, call.acquiringScope, call.ownedByUsingWhen, call.multiKeyCallbacks,
@@ -132,8 +136,10 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
 
     /**
      * Whether the call comes from code that is already running under a lock, such as inside a {@code withLock}.
-     * Shutdown still accepts such calls, so that the code can finish. The lock of a leader election normally does not
-     * count.
+     * Shutdown still accepts such calls, so that the code can finish.
+     *
+     * <p>An elected leader holds a lock too, but shutdown does not wait for a leader to finish. So a leader's lock
+     * counts only if the call comes from blocking code.
      *
      * <p>Call this on the caller's thread, because blocking code is recognized by a thread-local.
      */
@@ -210,10 +216,10 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
         Context unowned = withoutUsingWhenOwnership(caller);
         CallContext call = of(unowned);
         Context work = unowned.put(WorkScope.class, scope);
-        // Clear the flag awaitedByRunningWork, which makes the library accept a lock request even during shutdown. The
-        // code under this lock does not need the flag: while that code runs, its WorkScope gets its requests accepted.
-        // If the flag stayed in the context, a background task that outlives the code could still acquire locks during
-        // shutdown.
+        // The flag awaitedByRunningWork lets a lock request succeed even during shutdown. The code that is about to run
+        // under this lock must not inherit the flag. Otherwise a background task that outlives this code could still
+        // acquire locks during shutdown. The code itself loses nothing, because shutdown accepts requests from code
+        // that is running under a lock anyway.
         return call.awaitedByRunningWork
                 ? new CallContext(scope, call.acquiringScope, false, call.multiKeyCallbacks, call.hasAdmissionPriority,
                         false).storeIn(work) : work;

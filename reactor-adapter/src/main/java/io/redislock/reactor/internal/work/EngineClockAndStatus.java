@@ -39,7 +39,8 @@ public record EngineClockAndStatus(TimeSource time, LongSupplier spareCallCapaci
      * @param closed tells whether to reject acquisitions because of a shutdown
      */
     public static EngineClockAndStatus withoutEngine(TimeSource time, BooleanSupplier closed) {
-        // There is no engine to take further calls, so spareCallCapacity is zero.
+        // The real lock implementation is mocked or does not exist yet. So report zero as the number of further calls
+        // that it can take.
         return new EngineClockAndStatus(time, () -> 0, nested -> closed.getAsBoolean());
     }
 }

@@ -28,8 +28,11 @@ import reactor.core.scheduler.Schedulers;
 final class LockHolderTaskAwaitingThread implements Disposable {
 
     /**
-     * How long a task waits for {@code boundedElastic()} before it is also queued for a spare thread. The delay is far
-     * longer than a free thread needs to start a task, but short compared with a typical wait for a lock.
+     * How long a task waits for {@code boundedElastic()} before it is also queued in the library's own fallback thread
+     * pool. The task still runs only once, on the first thread that reaches it.
+     *
+     * <p>The delay is far longer than an idle thread needs to start a task, but short compared with a typical wait for
+     * a lock.
      */
     private static final Duration SPARE_THREAD_FALLBACK_DELAY = Duration.ofMillis(50);
     /**

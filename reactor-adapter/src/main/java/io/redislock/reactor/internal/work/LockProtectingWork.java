@@ -34,9 +34,12 @@ public interface LockProtectingWork {
     Mono<Boolean> release();
 
     /**
-     * Whether this lock turns on the option {@code finishOnCancel}, which lets the work under the lock finish even if
-     * the caller cancels. {@code RedisLock.usingWhen} has no parameter for options, so it learns the option from the
-     * acquired lock. For other operators, the result is false even if the option is set.
+     * Tells {@code RedisLock.usingWhen} whether the lock was acquired with the option {@code finishOnCancel}. That
+     * option lets the code under the lock finish even if the caller cancels.
+     *
+     * <p>Only {@code usingWhen} needs this method, because it has no parameter for options. Operators such as
+     * {@code withLock} read the option from their own arguments, so their implementations of this interface just return
+     * false.
      */
     default boolean shouldFinishOnCancel() {
         return false;

@@ -6,21 +6,23 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Tracks whether the work (the application's code under a lock) has really stopped after the lock was revoked. To
- * revoke a lock is to take it from its holder on request.
- *
- * <p>A revocation has two steps. First the library records which code the work is running. A moment later, it cancels
- * the work.
+ * Tracks whether the <i>work</i>, the application's Reactor pipeline that runs under a lock, has really stopped after
+ * the lock was revoked. To revoke a lock is to take it from its holder on request, which cancels the work.
  *
  * <p>Cancelled work can keep running for a while, for example to finish a slow database commit. Deleting the lock's
  * Redis key during that time would let the next holder run alongside the work. So the library deletes the key only if
- * the work is known to have stopped. There are two cases:
+ * the work is known to have stopped.
+ *
+ * <p>An ordinary publisher gives no signal after a cancel. Only three kinds of code in a pipeline still report their
+ * end: a blocking function, a coroutine and a transaction. These are called <i>activities</i> (see
+ * {@link ActivityAwaitedAfterCancel}). This class remembers which activities are running at the moment of the
+ * revocation. The cancel reaches the work slightly later, so there are two cases:
  * <ul>
- * <li>The recorded code is a blocking function, a coroutine or a transaction, and is still running when the cancel
- *     arrives. Such code reports its end even after a cancel (see {@link ActivityAwaitedAfterCancel}). The library
- *     renews the key until that report arrives, and then deletes the key.
- * <li>In any other case, the cancel may have reached an ordinary publisher, which reports nothing after a cancel. The
- *     library cannot know when that publisher has stopped, so it stops renewing the key and leaves the key to expire.
+ * <li>One of the remembered activities is still running when the cancel arrives. The library renews the key until that
+ *     activity reports its end, and then deletes the key.
+ * <li>No activity was running, or all of them finished before the cancel arrived. The cancel may then have reached an
+ *     ordinary publisher, and the library cannot know when that publisher has stopped. So the library stops renewing
+ *     the key and leaves the key to expire.
  * </ul>
  * If the work holds several keys, these rules apply to all of them.
  *
@@ -67,18 +69,18 @@ public abstract class RevokedWorkStopTracker {
     }
 
     /**
-     * Returns whether the library can be sure that revoking the lock stops the Reactor pipeline that runs under the
-     * lock.
+     * Returns whether the library can tell when the Reactor pipeline under a revoked lock has really stopped.
      *
-     * <p>A revocation cancels the pipeline, but a cancelled step may keep running for a while. The library can see such
-     * a step end only if the step is a blocking function, a coroutine or a transaction. So the result is true only if
-     * a step of these kinds kept running from the revocation until the cancel. The cancel keeps later steps from
-     * starting, so the end of that step is the end of the whole pipeline.
+     * <p>Revoking a lock takes it from its holder, and cancels the holder's pipeline slightly later. Cancelled code may
+     * keep running, and only blocking functions, coroutines and transactions still report their end. The result is true
+     * if one of these was running at the revocation, and was still running at the cancel. Nothing new starts after the
+     * cancel, so its end is the end of the whole pipeline.
      */
     public boolean wasStoppedByRevocation() {
-        // A revocation records the running steps first, and cancels the pipeline a moment later. In between, those
-        // steps may finish, and the pipeline may start a step whose end the library cannot see. So check that the
-        // cancel really reached one of the recorded steps.
+        // When the lock was revoked, this object noted the blocking functions, coroutines and transactions that were
+        // running under it. Unlike ordinary publishers, these report their end even after a cancel. But the cancel
+        // comes slightly later, and by then they may have finished and an ordinary publisher may be running. So check
+        // that the cancel really reached one of them.
         List<ActivityAwaitedAfterCancel> revoked = activitiesAtRevocation;
         return revoked != null && revoked.stream().anyMatch(ActivityAwaitedAfterCancel::wasToldToStop);
     }

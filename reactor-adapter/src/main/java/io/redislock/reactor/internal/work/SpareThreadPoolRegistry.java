@@ -77,9 +77,10 @@ final class SpareThreadPoolRegistry {
      * it waits for a lock call that runs another blocking function, that function has level 1, and so on.
      */
     SpareThreadPool poolForNestingLevel(int level) {
-        // A blocking function that runs under a lock may take a second lock, and wait for an inner function. All such
-        // outer functions may do so at once. A pool for inner functions may therefore grow to one thread per running
-        // outer function.
+        // A withLockCallable callback may call withLockCallable again, and block until the nested callback has run.
+        // Nested callbacks use the pools above level 0. All outermost callbacks may be waiting like this at once, so
+        // those pools may grow to one thread for each of them. With fewer threads, nested callbacks would wait in a
+        // queue while holding their locks.
         return poolsByLevel.computeIfAbsent(level, absent ->
                 new SpareThreadPool(this::newThread, () -> level == 0 ? THREADS_PER_LEVEL
                         : Math.max(THREADS_PER_LEVEL, runningTopLevelFunctions.get())));

@@ -18,8 +18,10 @@ import reactor.util.context.Context;
  *
  * <p>Two thread-locals are restored:
  * <ul>
- * <li>The caller's trace ({@link CallerTracingContext}), but only on a connection's event loop or if the application
- *     has configured a scheduler. Any other thread could lose its own trace.
+ * <li>The caller's trace ({@link CallerTracingContext}). Some tracing agents clear the thread's trace after the
+ *     delivery, which would erase the trace of an application thread that is in the middle of its own request. So the
+ *     trace is restored only where the thread is not expected to have one: on a connection's event loop, or on the
+ *     scheduler that the application has configured for results.
  * <li>The {@link BlockingWorkThreadMarker}, which is set if the caller is itself blocking code that runs under a lock.
  *     The library uses this marker to recognize nested lock calls.
  * </ul>
@@ -81,10 +83,10 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
         return new AssemblyHookApplyingMono<T>() {
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
-                // A tracing Java agent keeps the current trace in a thread-local. Save the trace now, so that it can be
-                // restored if the result arrives on another thread. Skip this if no agent is installed. An agent
-                // registers a Reactor hook that wraps every new Mono, so isWrappedByHook() is false only without an
-                // agent. Micrometer needs no such help, because it keeps its trace in the Reactor context.
+                // A tracing Java agent keeps the current trace in a thread-local (unlike Micrometer, which uses the
+                // Reactor context). The result may arrive on another thread, so save the trace now in order to restore
+                // it there. An agent registers a Reactor hook that wraps every new Mono. If no hook has wrapped this
+                // Mono, there is no agent and nothing to save.
                 CallerTracingContext trace = isWrappedByHook() ? CallerTracingContext.capture() : null;
                 ThreadLocalRestoringSubscriber<T> signals = new ThreadLocalRestoringSubscriber<>(actual, trace,
                         configured != null);
