@@ -38,11 +38,11 @@ final class RecentReleasesForReplay {
      */
     private static final long RETENTION_NANOS = Duration.ofSeconds(15).toNanos();
     /**
-     * The most that one gap between two lock releases counts toward the age of earlier releases.
+     * Limits how much older the remembered lock releases can get during a Redis outage.
      *
-     * <p>This class remembers releases until they are 15 seconds old, to resend any that a failover undoes. During a
-     * failover, no release succeeds. If that gap counted in full, a long failover would make this class forget the
-     * releases just when they are needed.
+     * <p>This class remembers releases for 15 seconds, to resend any that a failover undoes. It measures that time by
+     * adding up the pauses between successful releases, and counts each pause only up to this limit. A failover is one
+     * long pause. Without the limit, the class would forget the releases just when it needs to resend them.
      */
     private static final long MAX_COUNTED_SILENCE_NANOS = Duration.ofSeconds(1).toNanos();
     private static final int MAX_BYTES = 4 << 20;
@@ -135,9 +135,12 @@ final class RecentReleasesForReplay {
     /** The estimated heap size of all entries. Guarded by this object's monitor. */
     private int bytes;
     /**
-     * An artificial clock, in nanoseconds, by which recorded releases age until they are dropped. It advances only when
-     * a release is added, and by one second at most. Releases therefore survive a long outage. The clock advances by at
-     * least one nanosecond, so that each release gets a unique position in the list. Guarded by this object's monitor.
+     * The current time, in nanoseconds, on a clock that measures the age of the recorded lock releases. Guarded by this
+     * object's monitor.
+     *
+     * <p>Each newly recorded release advances the clock by the real time since the previous release, but by one second
+     * at most. During a Redis outage no release is recorded, so the clock stands still. Even a long outage therefore
+     * does not make this class discard releases as too old.
      */
     private long position;
     /** The time at which the latest release was added. Guarded by this object's monitor. */
@@ -181,6 +184,8 @@ final class RecentReleasesForReplay {
             return false;
         }
         long now = clock.nanoTime();
+        // Each recorded release gets a timestamp, which also serves as its position in the list. Advance the time by at
+        // least one nanosecond, so that no two releases have the same position.
         position += Math.max(1, Math.min(now - lastReplyNanos, MAX_COUNTED_SILENCE_NANOS));
         lastReplyNanos = now;
         entry.position = position;
@@ -196,14 +201,14 @@ final class RecentReleasesForReplay {
     }
 
     private boolean mustDrop(Entry oldest, long now) {
-        // This list remembers lock releases, so that the library can check after a reconnect whether a failover has
-        // undone them. Keep an unchecked release even when the list is over its usual age or size limit. Make an
-        // exception for a rate-limited server. The library slows its checks there for a while, so unchecked releases
-        // would pile up. When that slowdown ended, checking the whole pile would use up the application's request
-        // quota.
+        // After a reconnect, the library checks each release in this list, in case a failover has undone it. A release
+        // that still awaits its check may stay beyond the list's usual age and size limits.
+        // On a rate-limited server, however, the usual limits apply. Checks run slowly there, so unchecked releases
+        // would pile up. Once the checks returned to full speed, that backlog would use up the server's request quota.
         if (oldest.dueForCheck && !oldest.isObsolete(now) && !rateLimited.getAsBoolean()) {
-            // Above the higher size limit, drop even an unchecked release. That makes room for newer releases, which
-            // the next failover could undo. At worst, the forgotten key stays locked until it expires.
+            // The library has yet to check whether a failover has undone this release. So keep the release until the
+            // list exceeds twice its usual size limit. Then drop it anyway, to make room for newer releases. If a
+            // failover did undo the dropped release, its key stays locked until it expires.
             return bytes > MAX_BYTES_WHILE_DUE;
         }
         return bytes > MAX_BYTES || position - oldest.position > RETENTION_NANOS;
@@ -300,22 +305,21 @@ final class RecentReleasesForReplay {
     }
 
     /**
-     * Records that the library has checked whether a failover has undone the recent releases of one lock key. This
-     * method is called only after the key was read and any undone releases were resent successfully.
+     * Marks the recent releases of one lock key as checked. The check reads the key after a reconnect, and resends any
+     * release that a failover has undone. This method is called only after the read and the resends have succeeded.
      *
      * @param round the batch of keys that included this key
      * @param releases the key's releases that were checked
-     * @param onPrimary whether the check was conclusive. If true, the releases are forgotten within 15 seconds. If
-     *     false, a read-only replica answered and the primary may still have the lock, so the releases are kept as long
-     *     as originally planned.
+     * @param onPrimary true if the primary answered the read. False if a read-only replica answered, which does not
+     *     prove that the lock is gone from the primary.
      */
     synchronized void onReleasesChecked(KeyBatchToCheck round, List<Entry> releases, boolean onPrimary) {
         long endOfWindow = clock.nanoTime() + RETENTION_NANOS;
         for (Entry release : releases) {
-            // The library has just checked in Redis that no failover has brought this released lock back. But the
-            // answer may have come from an old primary that is about to be replaced. So remember the release for up to
-            // 15 more seconds, and let a reconnect in that time check it again. Never extend that deadline, or frequent
-            // reconnects would repeat the check forever.
+            // If the primary has confirmed that the released lock is gone, the release need not be remembered much
+            // longer. But a failover may be about to replace that primary. So keep the release for up to 15 more
+            // seconds, and let a reconnect in that time check it again. Only ever shorten the time for which it is
+            // kept, or frequent reconnects would repeat the check forever.
             if (onPrimary && endOfWindow - release.obsoleteAtNanos < 0) {
                 release.obsoleteAtNanos = endOfWindow;
             }

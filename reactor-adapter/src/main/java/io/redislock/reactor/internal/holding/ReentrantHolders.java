@@ -137,9 +137,9 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     }
 
     /**
-     * Returns whether only the work of {@code whileLeader} uses this lease, and no reentrant call (a "job") shares it.
-     * The first phase of closing does not wait for such work to finish, because a leader normally runs until it is
-     * cancelled.
+     * Returns whether {@code whileLeader} acquired this lease, and no other kind of call currently shares it through
+     * reentrancy. A graceful shutdown does not wait for such a lease to be released, because an elected leader normally
+     * keeps running until it is cancelled.
      */
     boolean isLeaderTermWithoutJobs() {
         return firstHolder.isLeaderTerm() && !hasOpenHolderMatching(holder -> !holder.isLeaderTerm());
@@ -279,11 +279,11 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         }
 
         /**
-         * Keeps shutdown from cancelling a {@code whileLeader} task until the given release has ended, or until the
-         * drain timeout has passed. This applies only to locks that were taken inside such a task.
+         * Makes a graceful shutdown wait for {@code release}, if this lock was acquired inside the work of
+         * {@code whileLeader}. The wait ends at the configured {@code drainTimeout} at the latest.
          *
-         * <p>A {@code withLock} inside the task emits its result only after releasing its lock. If shutdown cancelled
-         * the task during that release, the result of the finished work would be lost.
+         * <p>A {@code withLock} inside the leader's work emits its result only after releasing its lock. Without the
+         * wait, the shutdown could cancel the leader's work during that release, and the finished result would be lost.
          */
         public <T> Mono<T> delayDrainIfLeaderJob(Mono<T> release) {
             return !leaderJob ? release : Mono.defer(() -> {

@@ -40,11 +40,11 @@ final class ReleaseReplayPacer {
      */
     private long lastCutOffNanos;
     /**
-     * Whether Redis has answered a read successfully since this flag was last cleared.
+     * Whether a read has succeeded since the last reconnect or the last sign that the server limits its request rate.
+     * Guarded by this object's monitor.
      *
-     * <p>This class takes an unrecognized error reply as a sign of a rate limit, but only if a successful read came
-     * first. Otherwise it could mistake a server that is still starting, and fails every read, for a rate-limited one.
-     * Each reconnect and each sign of a rate limit clears the flag. Guarded by this object's monitor.
+     * <p>A rate-limited server answers some reads, and then returns errors. A server that is still starting returns
+     * errors from the very first read. This flag lets the class tell the two cases apart.
      */
     private boolean anyKeyChecked;
     /**
@@ -101,9 +101,9 @@ final class ReleaseReplayPacer {
      */
     synchronized void recordFailedKeyRead(Throwable failure) {
         roundFailed = true;
-        // Record whether Redis sent an error reply that the library does not recognize, because such a reply may
-        // indicate a rate limit. After an unrecognized error, the library cannot tell whether the command ran, so
-        // outcomeUnknown() is true. That method can be true after a timeout as well, so rule out timeouts.
+        // An error reply that the library does not recognize may mean that the server has a rate limit. Detect such a
+        // reply through outcomeUnknown(), which is true for unrecognized errors. Exclude timeouts, because
+        // outcomeUnknown() can be true for them too.
         unfamiliarError |= failure instanceof StoreFailure reply && !reply.isTimeout() && reply.outcomeUnknown();
     }
 

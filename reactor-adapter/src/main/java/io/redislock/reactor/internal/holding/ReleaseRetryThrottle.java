@@ -14,13 +14,13 @@ import org.jspecify.annotations.Nullable;
  * Slows down the retries of lock releases that a server has rejected, so that they do not use up the server's request
  * quota.
  *
- * <p>A server that is over its quota rejects acquisitions as well as releases. Quota errors have no standard text, so
- * the library does not recognize them. An unrecognized error could also come from an acquisition that took the lock and
- * then failed. So the library sends a release after each such error, to be safe. The server may reject that release
- * too, so rejected releases pile up quickly.
+ * <p>A server that is over its quota rejects commands with an error. Such errors have no standard text, so the library
+ * does not recognize them. When an acquisition gets an unrecognized error, the library cannot tell whether the command
+ * has set the key. So it sends a <i>cleanup release</i>, which deletes the key if it was set. The server may reject
+ * that release too, so rejected releases pile up quickly.
  *
- * <p>Releases that got the same error from the same server wait in one {@link RetryQueue}. Releases by lock holders go
- * ahead of those that are only sent to be safe.
+ * <p>Releases that got the same error from the same server wait in one {@link RetryQueue}. An application's release of
+ * a lock that it held goes ahead of the cleanup releases.
  *
  * <p>The cause of the error may be a quota, or just a short outage of the server. A queue finds out which by going
  * through three states, in this order:
@@ -32,9 +32,10 @@ import org.jspecify.annotations.Nullable;
  *       succeed.
  * </ol>
  *
- * <p>A busy application can add more than twenty releases a second to a queue. To keep up, a queue sends one extra
- * retry for every two locks that their holders release without queueing. These extra retries cannot flood the server.
- * Each of those locks first had to be acquired within the quota, so a low quota means few extra retries.
+ * <p>A busy application can add more than twenty releases a second to a queue, so the queue needs a way to keep up.
+ * It therefore counts the application's releases that the server accepts directly, without queueing. For every two of
+ * them, the queue sends one extra retry. These extra retries cannot flood the server: a low quota allows few
+ * acquisitions, hence few releases, and hence few extra retries.
  */
 final class ReleaseRetryThrottle {
 
@@ -196,10 +197,11 @@ final class ReleaseRetryThrottle {
                     state = QueueSendRateMode.OPEN;
                     waitingByPriority.values().forEach(queue -> queue.forEach(this::dispatchOnTimer));
                     waitingByPriority.clear();
-                // Queued releases normally go out slowly, so that a rate-limited server has room for new lock calls.
-                // But send the next one at once if this one was useful (it freed a key), or if the ReactiveRedisLocks
-                // is closed and takes no new calls. Releases that free a key cannot flood the server, because its quota
-                // also limits how many keys are acquired.
+                // A queued release has succeeded. Normally the next one waits, to leave part of the server's request
+                // quota for new lock calls. Send it at once in two cases:
+                // - This release found its key still locked, and freed it. Each such release needs an earlier
+                //   successful acquisition, so the quota already limits how often this case occurs.
+                // - The ReactiveRedisLocks is closed, so there are no new lock calls to leave quota for.
                 } else if (freedKey || shutdown.isClosed()) {
                     dispatchNextRelease();
                 }

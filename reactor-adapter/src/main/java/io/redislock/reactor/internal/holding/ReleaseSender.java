@@ -50,7 +50,12 @@ public final class ReleaseSender {
          * must stay a while longer, as for {@code holdAtLeast}.
          */
         DELETED(null),
-        /** The key was already gone, and no earlier copy of this release command can have deleted it. */
+        /**
+         * The key was already gone, so the lock had been lost before the release.
+         *
+         * <p>A release can be sent more than once, for example after a reconnect. If an earlier send may have deleted
+         * the key, the outcome is {@link #UNCONFIRMED} instead.
+         */
         ABSENT(LockLoss.DELETED),
         /**
          * The key belonged to another holder, so the lock had been lost before the release.
@@ -60,8 +65,8 @@ public final class ReleaseSender {
          */
         OTHER(LockLoss.TAKEN_OVER),
         /**
-         * The key was no longer ours, but that proves no loss. Normally this means that the release was sent more than
-         * once. The library then cannot tell whether an earlier send deleted the key, or the lock had been lost.
+         * The key was gone or had another owner, but the library cannot tell whether the lock had been lost. Normally
+         * the cause is that the release was sent more than once. An earlier send may then have freed the key properly.
          */
         UNCONFIRMED(null),
         /** Redis did not confirm the release in time. */
@@ -190,7 +195,9 @@ public final class ReleaseSender {
     }
 
     private void logGivenUp(String key) {
-        if (shutdown.isTerminated()) { // Shutdown logs one warning for all unfinished releases.
+        if (shutdown.isTerminated()) {
+            // The library has shut down. It reports all unfinished releases together in a single warning, so log this
+            // individual release only at debug level.
             LOG.debug("Closing leaves the lock {} to its expiry", WireText.shown(key));
         } else {
             unfinishedBackgroundReleases.decrementAndGet();

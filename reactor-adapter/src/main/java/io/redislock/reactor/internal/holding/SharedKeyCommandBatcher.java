@@ -50,10 +50,12 @@ import reactor.util.context.Context;
  * <p>Attempts with a fencing token, the application's calls of {@code extend}, and all Redlock commands are never
  * batched.
  *
- * <p>With {@code holdAtLeast} or {@code holdAfter}, a release may keep the lease and only set its expiry. A pending
- * renewal that ran afterward would extend the lease again, and keep the lock taken for too long. So the release must be
- * able to cancel that renewal, but the {@link LockStore} cannot cancel one command of a batch. As long as a release
- * would keep the lease, renewals are therefore sent on their own.
+ * <p>Some renewals are not batched either. Two options keep a lock taken beyond its release: {@code holdAtLeast} until
+ * a minimum time has passed, and {@code holdAfter} for a fixed time after the release. The release then sets the
+ * lease's expiry instead of deleting the lease. A pending renewal that ran afterward would extend that expiry, and keep
+ * the lock taken for too long. So the release must cancel the renewal, but the {@link LockStore} cannot cancel one
+ * command of a batch. Renewals are therefore sent on their own if the lock has {@code holdAfter}, or until its
+ * {@code holdAtLeast} time has passed.
  */
 final class SharedKeyCommandBatcher {
 
@@ -296,8 +298,9 @@ final class SharedKeyCommandBatcher {
         private void sendAsOneScript(BatchedCommand<?> last) {
             List<ReleaseOrExtension> changes = new ArrayList<>();
             commands.forEach(command -> changes.addAll(command.request.changes()));
-            // A batch has at most one attempt to acquire the key, and send() puts that attempt last. So the last
-            // command supplies the attempt's arguments, which are empty if the batch has no attempt.
+            // Take the script's arguments for acquiring the key from the last command. If the batch contains an
+            // acquisition, send() has put it last. Otherwise the last command is a release or an extension. Its list of
+            // tokens is empty, so the script acquires nothing.
             SharedKeyBatch batch = new SharedKeyBatch(changes, last.request.tokens(), last.request.expiry());
             Mono.defer(() -> Objects.requireNonNull(store.batches()).runBatch(last.key, batch, timeout))
                     .contextWrite(last.context)

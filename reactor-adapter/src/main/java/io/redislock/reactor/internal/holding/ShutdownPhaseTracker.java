@@ -75,19 +75,19 @@ public final class ShutdownPhaseTracker {
     }
 
     /**
-     * Returns a {@code Mono} that fails with {@code error}, but only once a leadership has ended or this shutdown has
-     * finished.
+     * Delays the error of a lock call that an elected leader ({@code whileLeader}) makes during shutdown. The returned
+     * {@code Mono} fails with {@code error} when the leadership ends or the shutdown finishes, whichever comes first.
      *
-     * <p>The work of an elected leader ({@code whileLeader}) may make lock calls of its own. During shutdown, a new
-     * call of this kind must fail, because an empty result would look like success. But an immediate error would fail
-     * the leader's whole pipeline. Reactor would then cancel the leader's other running tasks, which could still have
-     * finished.
+     * <p>An immediate error would fail the leader's whole pipeline. Reactor would then cancel the leader's other
+     * running tasks, which could still have finished. Completing empty is no alternative, because the caller would take
+     * that for success.
      *
      * @param term signals the end of the leadership
      */
     public <T> Mono<T> failAfterLeaderTerm(WorkScope term, Throwable error) {
-        // The leader may have been elected through a second ReactiveRedisLocks, which is not being closed. The
-        // leadership may then go on forever, so the end of this shutdown must also trigger the error.
+        // This shutdown has rejected a lock call by an elected leader, and the call's error is held back until the
+        // leadership ends. But the leadership may belong to a second ReactiveRedisLocks, which stays open. The call
+        // could then hang forever, so also emit the error when this shutdown finishes.
         return new MonoLosslessPublishOn<>(term.whenLockEnded().or(termination.asMono()),
                 time.applicationCodeExecutor())
                 .then(Mono.error(error));

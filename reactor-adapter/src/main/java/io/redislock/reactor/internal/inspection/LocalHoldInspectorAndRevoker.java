@@ -49,8 +49,10 @@ public final class LocalHoldInspectorAndRevoker {
 
     /**
      * Revokes every lease that this instance holds on the key, and returns whether any lease was revoked. A lease that
-     * was revoked earlier and is still held counts too. If the caller's context has a {@link TimeUntilFreeAfterRevoke},
-     * records there when the leases expire.
+     * was revoked earlier and is still held counts too.
+     *
+     * @param caller the caller's Reactor context. If it contains a {@link TimeUntilFreeAfterRevoke}, this method stores
+     *     the longest remaining lifetime of the revoked leases in that object.
      */
     public boolean revoke(LockKey key, ContextView caller) {
         boolean anyRevoked = false;

@@ -40,11 +40,12 @@ public final class ClientSourceConnector extends OwnConnections {
     private volatile AbstractRedisClient latestClient;
 
     /**
-     * Creates a connector that does not connect yet.
+     * Creates this object without connecting to Redis.
      *
      * @param first a Lettuce client from {@code source}. Its options are assumed to apply to later clients too.
-     * @param connectorFactory creates the connector for one client. Its arguments are the application's client and the
-     *     library's copy of that client. It may block.
+     * @param connectorFactory returns an object that opens connections to Redis, and may block. The first argument is
+     *     the application's current client. The second is the client to connect with, which has the same settings but
+     *     separate event loops.
      */
     public ClientSourceConnector(AbstractRedisClient first, ApplicationRedisClientSource source,
             BiFunction<AbstractRedisClient, RedisClient, OwnConnections> connectorFactory) {
