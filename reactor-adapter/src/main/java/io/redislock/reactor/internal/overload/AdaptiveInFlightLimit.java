@@ -12,8 +12,9 @@ final class AdaptiveInFlightLimit {
 
     static final int INITIAL_LIMIT = 512;
     /**
-     * The lowest limit. This many commands take about 16 KB, which is what Redis reads from one client before it serves
-     * other clients.
+     * The lowest value to which the limit on unanswered commands may shrink. Redis serves its clients in rotation, and
+     * reads up to 16 KB from each, which is about this many commands. With a lower limit, this process would fill only
+     * part of each read, and would get a smaller share of a busy server.
      */
     static final int MIN_LIMIT = 64;
     static final int MAX_LIMIT = 16_384;
@@ -85,10 +86,11 @@ final class AdaptiveInFlightLimit {
      *     then does its latency show the effect of that limit.
      */
     void adjustToReplyLatency(long latencyNanos, boolean tookLastSlot, long timeoutNanos) {
-        // The network's round trip is estimated as the lowest latency seen so far. That estimate would stay too low
-        // forever if the network became slower. So if the limit on unanswered commands is at its minimum, and this
-        // command reached that limit, replace the estimate with this command's latency. With so few commands, latency
-        // is almost all network time.
+        // Estimate the network's round trip, normally as the lowest latency seen so far.
+        // If the network becomes slower, that estimate is too low. Replies then look late, as if Redis were overloaded,
+        // and the limit on unanswered commands shrinks to its minimum. To let the limit recover, replace the estimate
+        // with a latency that was measured at that minimum. So few commands hardly queue in Redis, so their latency is
+        // almost all network time.
         roundTripNanos = tookLastSlot && limit <= MIN_LIMIT ? latencyNanos : Math.min(roundTripNanos, latencyNanos);
         if (tookLastSlot) {
             previousLatencyNanos = latestLatencyNanos;

@@ -140,11 +140,16 @@ public final class AdmissionControl {
 
     /**
      * Admits a call, and counts it against {@code maxPending}, the limit on unfinished calls. An overloaded process
-     * admits only a few extra calls: queries, calls from work that has already begun, and calls for keys with few
-     * waiters.
+     * refuses new calls, except for a small quota of each of these kinds:
+     * <ul>
+     * <li>read-only calls, such as health checks;
+     * <li>calls that continue a task, for example from code that holds one lock and needs another;
+     * <li>calls for keys with few waiters.
+     * </ul>
      *
-     * @param wanted the counter to which the call is added if there is no overload. Extra calls have separate counters.
-     * @return the counter to which the call was added. Pass it to {@link #releaseSlot} when the call has finished.
+     * @param wanted the category under which to count the call if there is no overload
+     * @return the category under which the call was counted. Pass it to {@link #releaseSlot} when the call has
+     *     finished.
      * @throws StoreFailure if the call is refused, because of an overload or because Redis is unreachable
      */
     public PendingCallCategory admit(LockKey key, LockOptions options, CallOrigin origin, int waitersForKey,

@@ -245,8 +245,9 @@ public final class InFlightLimiter {
 
     private @Nullable QueuedCommand peekNextCommand() {
         QueuedCommand first = peekAlternatingQueues();
-        // Commands left over from an outage have the lowest priority. Send them only while no other command is queued
-        // and less than half of the allowed number of commands are in flight.
+        // outageBacklog holds commands that piled up unsent during a long Redis outage. Sending them all first would
+        // keep new calls slow after Redis has recovered. So send them only with spare capacity: no other command is
+        // queued, and less than half of the limit on unanswered commands is in use.
         return first == null && 2 * inFlight < inFlightLimit.limit() ? outageBacklog.first() : first;
     }
 

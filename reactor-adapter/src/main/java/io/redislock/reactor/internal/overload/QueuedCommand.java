@@ -42,8 +42,8 @@ public abstract class QueuedCommand extends Deadline {
     /**
      * Creates a command that may have to wait in a queue before it is sent to Redis.
      *
-     * @param timeout how long Redis may take to reply, normally counted from when the command is sent. If Redis stops
-     *     answering altogether while the command is queued, the length of that silence is deducted.
+     * @param timeout how long Redis may take to reply. Time in the queue uses up this timeout only while Redis is
+     *     answering no commands at all.
      * @param maxWaitNanos how long the command may stay queued, even if Redis keeps answering other commands. A value
      *     below {@code timeout} is raised to {@code timeout}.
      */
@@ -124,10 +124,10 @@ public abstract class QueuedCommand extends Deadline {
         // exception is a "stranded" command, whose delay comes from a blocked event loop and not from the server.
         if (failure instanceof StoreFailure store && store.isTimeout() && store.outcomeUnknown()
                 && !store.isStranded()) {
-            // The Mono from store.over() completes when the late reply arrives or the Redis client stops waiting for
-            // it. The elapsed time is then recorded as the server's latency. If the Mono is complete from the start,
-            // there was no wait, so record no latency. This happens under Redlock when most servers are disconnected:
-            // the command never reached them, so they owe no reply.
+            // The command has timed out, but Redis may still reply. store.over() completes when that reply arrives or
+            // the Redis client gives up on it. The time since sending is then recorded as the server's latency.
+            // If store.over() has already completed, no reply is outstanding, so there is no latency to record. This
+            // happens under Redlock when most servers are disconnected and never received the command.
             AtomicBoolean later = new AtomicBoolean();
             store.over().subscribe(null, null, () -> releaseInFlightSlot(later.get()));
             later.set(true);

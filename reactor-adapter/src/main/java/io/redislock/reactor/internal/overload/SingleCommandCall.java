@@ -9,9 +9,11 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 /**
- * A call that sends a single command and leaves no lease for the library to renew, such as {@code take} or
- * {@code query}. The same two overload limits apply as when acquiring a lock. The call counts against the limit on
- * unfinished calls, and its command may have to wait in the {@link InFlightLimiter}.
+ * An API call that needs just one Redis command and no automatic renewal afterwards. Examples are {@code query}, which
+ * reads a lock's value, and {@code take}, which sets a lock's key with a fixed expiry.
+ *
+ * <p>This class protects against overload. It refuses the call if the process has too many unfinished calls. It queues
+ * the command in the {@link InFlightLimiter} if Redis has too many unanswered commands.
  */
 public final class SingleCommandCall<T> extends QueuedCommand {
 
@@ -27,12 +29,17 @@ public final class SingleCommandCall<T> extends QueuedCommand {
     }
 
     /**
-     * Returns a {@code Mono} that sends the command and emits its result. The call is refused if too many calls are
-     * unfinished. The command is queued if too many commands are unanswered. Subscribe only once, and never cancel:
-     * call {@link #withdrawIfQueued} instead.
+     * Returns a {@code Mono} that performs this API call by sending its Redis command, and emits the result. Two
+     * separate limits apply:
+     * <ul>
+     * <li>If the process has too many unfinished API calls, the {@code Mono} fails at once.
+     * <li>If Redis has too many unanswered commands, the command waits in a queue.
+     * </ul>
      *
-     * @param afterReply adds steps that follow the reply. It receives the command's {@code Mono} and timeout. During
-     *     these steps, the call still counts as unfinished, but the command counts as answered.
+     * <p>Subscribe only once. To abandon the call, use {@link #withdrawIfQueued}; never cancel the subscription.
+     *
+     * @param afterReply appends further steps to the command's {@code Mono}, and also receives the command's timeout.
+     *     The API call counts as unfinished until these steps end, but its command stops counting when Redis replies.
      */
     public Mono<T> admitAndSend(AdmissionControl admission, LockKey key, AdmissionControl.CallOrigin origin,
             BiFunction<Mono<T>, Duration, Mono<T>> afterReply) {

@@ -63,9 +63,10 @@ public final class CrossProcessContentionState {
     private boolean roomLeft;
     /**
      * Decides when this process waits a moment before it acquires the key again. Without such pauses, a busy process
-     * could starve clients that do not take turns with it, such as other lock libraries. The field is {@code null}
-     * until this process first releases the key while another of its callers is waiting, and again once no caller here
-     * uses the key.
+     * could starve other clients, such as other lock libraries.
+     *
+     * <p>The schedule is created when one caller in this process releases the key while another is waiting for it. The
+     * field is reset to {@code null} when the process stops using the key.
      */
     private @Nullable FairnessPauseSchedule pauseSchedule;
 
@@ -147,11 +148,11 @@ public final class CrossProcessContentionState {
     }
 
     /**
-     * Records that this process has acquired the lock. This starts a time slice, a short period in which this process
-     * may acquire the lock again without queueing behind other processes. No new time slice starts if the attempt began
-     * during one and this process had not joined the queue.
+     * Records that this process has acquired the lock, and normally starts a time slice. A time slice is a short period
+     * in which this process may acquire the lock again without queueing behind other processes.
      *
      * @param queued whether this process had joined the queue of processes that wait for the lock
+     * @param attemptNanos when this process began the attempt that acquired the lock
      */
     public void recordAcquisitionAndStartTimeSlice(boolean queued, long attemptNanos, boolean withRoomLeft, long now) {
         if (rivalSeenSinceGrant) {
@@ -165,6 +166,9 @@ public final class CrossProcessContentionState {
         if (pauseSchedule != null) {
             pauseSchedule.onAcquired(now, !timeSliceStarted);
         }
+        // A process may reacquire the lock without queueing for 20 ms, its time slice. Start a new slice only if this
+        // process has queued for the lock, or had no slice running when it tried to acquire it. If every acquisition
+        // restarted the slice, a busy process could keep other processes waiting forever.
         if (queued || !isWithinTimeSlice(attemptNanos)) {
             sliceStartOrIdleNanos = now;
         }
@@ -187,14 +191,14 @@ public final class CrossProcessContentionState {
     }
 
     /**
-     * Decides when this process leaves a key free for a moment, instead of passing the lock to its next caller.
+     * Decides when this process pauses briefly and leaves a key free, instead of passing the lock to its next caller.
      *
-     * <p>Processes normally take turns through a queue in Redis. Without the pause, clients outside that queue might
-     * never get the key: other libraries, older versions of this one, or all other processes if the server cannot keep
-     * a queue.
+     * <p>Processes normally take turns through a queue in Redis. But some clients do not join that queue, such as other
+     * lock libraries and older versions of this library. The queue can also be unavailable, for example when an ACL
+     * denies its commands. In both cases, a busy process that never paused could keep the key to itself.
      *
-     * <p>The interval between pauses doubles, up to a limit, as long as no other client takes the key during a pause.
-     * See rule 9 in the documentation of the package {@code waiting}.
+     * <p>If no other client takes the key during a pause, the time until the next pause doubles, up to a limit. See
+     * rule 9 in the documentation of the package {@code waiting}.
      */
     private static final class FairnessPauseSchedule {
 
@@ -204,9 +208,9 @@ public final class CrossProcessContentionState {
          * Extra time for competitors with a slow connection to acquire the key while this process pauses to give them a
          * chance. The pause normally lasts one Redis round trip plus this time.
          *
-         * <p>Keep this value under half of {@code TIME_SLICE_NANOS}, the length of a process's turn with the key.
-         * Otherwise a competitor's whole turn could fit into the pause, and this process would find the key free again.
-         * It would wrongly conclude that no other client wants the key, and would pause less often.
+         * <p>The pause should end while a competitor still holds the key. Otherwise this process finds the key free,
+         * wrongly concludes that it has no competitors, and pauses less often. A competitor's turn lasts
+         * {@code TIME_SLICE_NANOS}, so keep this value well below that: under half of it.
          */
         private static final long LATENCY_ALLOWANCE_NANOS = TIME_SLICE_NANOS * 2 / 5;
 

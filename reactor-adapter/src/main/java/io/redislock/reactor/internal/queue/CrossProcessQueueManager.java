@@ -114,10 +114,11 @@ public final class CrossProcessQueueManager {
         // The last queue command failed, so use no queue until a test command succeeds. Start the next backoff pause
         // before sending the test, so that other callers do not send tests too.
         failureBackoff.onFailure();
-        // Test whether queue commands work again, by renewing the expiry of the queue's tail key. Every test for this
-        // lock uses that same key. So if an ACL denies the tests, they do not fill Redis's ACL LOG.
-        // The calling thread may hold a Java monitor, under which no command should be sent. So the timer thread sends
-        // the test.
+        // Test whether Redis accepts queue commands again, by renewing the expiry of one of the queue's keys. Always
+        // use the same key for this lock, because Redis's ACL LOG merges repeated denials for one key into one entry.
+        // With a different key each time, denied tests would flood that log.
+        // Send the test from the timer thread: the calling thread may hold a Java monitor, and no command should be
+        // sent under a monitor.
         time.schedule(() -> queue.renewIfExists(tailKey(key))
                 .subscribe(exists -> failureBackoff.onSuccess(), this::backOffFromQueueing), Duration.ZERO);
         return null;

@@ -159,8 +159,10 @@ public final class ProcessQueueNode {
     public void rereadPredecessorUnlessThrottled() {
         synchronized (this) {
             if (unchangedReads >= MAX_IMMEDIATE_READS) {
-                // Too many recent reads of the predecessor's key have shown no change, so Redis's change notifications
-                // are probably false. Ignore this notification to avoid a busy loop; a timer still polls the key.
+                // This process watches the Redis key of the process ahead of it in the queue, and normally reads that
+                // key after each change notification. Many recent reads have found no change, so the notifications are
+                // probably false. Another read could trigger another false notification, in a busy loop. So skip this
+                // read; a timer still polls the key.
                 return;
             }
         }
@@ -262,14 +264,13 @@ public final class ProcessQueueNode {
         Mono.whenDelayError(
                         store.setAndNotify(CrossProcessQueueManager.nodeKey(key, id),
                                 predecessorId == null ? PASSED : predecessorId),
-                        // The tail key holds the ID of the queue's last entry. If that is still the departing entry,
-                        // there are three cases:
-                        // - Another entry waits ahead. Store that entry's ID, so that newcomers wait behind it.
-                        // - The queue is now empty. Normally leave the tail key to expire. Until then, it shows that
-                        //   several processes compete for the lock.
-                        // - The queue is now empty, and this process joined it twice in a row (it joins anew for a
-                        //   later acquisition). No other process joined in between, so delete the tail key. This
-                        //   process would otherwise mistake the leftover key for a sign of competitors.
+                        // The tail key holds the ID of the queue's last entry. If the departing entry is the last one,
+                        // the first matching case applies:
+                        // - Another entry still waits ahead. Store that entry's ID, so that newcomers wait behind it.
+                        // - The previous entry to join also came from this process, so there is no sign of a
+                        //   competitor. Delete the tail key, or this process would later mistake it for such a sign.
+                        // - Otherwise leave the tail key to expire. Until then, it shows that processes compete for the
+                        //   lock.
                         predecessorId != null || lastJoinerWasLocal
                                 ? store.compareAndSet(CrossProcessQueueManager.tailKey(key), id, predecessorId)
                                 : Mono.empty())

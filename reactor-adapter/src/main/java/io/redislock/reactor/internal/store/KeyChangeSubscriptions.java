@@ -173,16 +173,18 @@ public final class KeyChangeSubscriptions {
     /**
      * Handles a Pub/Sub message that says that a key has changed.
      * <ul>
-     * <li>After a change by another process, this method normally wakes the waiting callers, which then check the key.
-     *     But if no check has found the key busy since the previous message, this process has stopped trying for the
-     *     key. Further messages would be wasted, so this method unsubscribes instead.
-     * <li>After a change by this process, this method wakes no callers. It unsubscribes unless a caller is still
+     * <li>If another process made the change, this method normally wakes the callers that wait for the key. It
+     *     unsubscribes instead if this process has stopped trying to acquire the key.
+     * <li>If this process made the change, this method wakes no callers. It unsubscribes unless a caller is still
      *     waiting for the key.
      * </ul>
      *
      * @param isOwnChange whether this process made the change
      */
     public void reportChangeOrUnsubscribe(String key, boolean isOwnChange) {
+        // A process that is trying to acquire a key checks it after each Pub/Sub message about another process's
+        // change. If it has to go on waiting, it marks the key as busy again. If that mark is missing when the next
+        // message arrives, the process has stopped trying, and needs no more messages.
         if (!isOwnChange && tryClearBusySinceMessage(key)) {
             watcher.changed(key);
         } else if (!isOwnChange || !watcher.isAwaited(key)) {

@@ -55,9 +55,11 @@ public final class OutageReporter {
     private final Function<String, ?> serverOf;
 
     /**
-     * The highest {@code CallKind} ordinal among the calls that have failed in this outage, or {@link #NOT_FAILING}. A
-     * success with a lower ordinal does not end the outage: a query can succeed while writes still fail. Volatile, so
-     * that successful calls normally need no monitor.
+     * The ordinal of the most demanding kind of call that has failed in this outage, or {@link #NOT_FAILING}.
+     * {@code CallKind} is ordered from the least demanding (queries) to the most demanding (writes). The success of a
+     * less demanding call does not end the outage: Redis may answer queries while writes still fail.
+     *
+     * <p>The field is volatile so that successful calls can check it without synchronizing.
      */
     private volatile int failingKindOrdinal = NOT_FAILING;
     /** The key of the latest failed call. On a Cluster, only a success on that key's server ends the outage. */

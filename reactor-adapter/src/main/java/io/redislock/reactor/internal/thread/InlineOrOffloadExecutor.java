@@ -41,8 +41,9 @@ public interface InlineOrOffloadExecutor extends Executor {
     }
 
     /**
-     * Runs one of the application's handlers for a lost lock. The handler is queued only behind other such handlers,
-     * and a slow handler normally delays it by just a few milliseconds.
+     * Runs the application's handler for a lost lock on a thread pool that is reserved for such handlers. If a slow
+     * handler holds up others, the pool normally adds threads within a few milliseconds. The default implementation has
+     * no pool, and runs the handler directly.
      */
     default void offloadLossHandler(Runnable handler) {
         handler.run();

@@ -101,12 +101,15 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
     }
 
     /**
-     * Deletes the marker, a temporary key that the main connection has just set, and then sends WAIT. The deletion is
-     * needed because WAIT covers only the writes of its own connection. A replica that has the deletion also has the
-     * main connection's earlier lock commands.
+     * Waits for the replicas to acknowledge the lock commands that another connection has sent, and emits how many
+     * replicas did so in time.
      *
-     * <p>Emits how many replicas have acknowledged in time. Fails if the marker was absent, because the main connection
-     * then leads to a different server.
+     * <p>WAIT covers only the writes of the connection that sends it. So this connection makes a write of its own
+     * before WAIT: it deletes {@code marker}. A replica that has received this deletion has also received the earlier
+     * lock commands.
+     *
+     * @param marker a temporary key that the other connection has just set. If the key is absent, the connections lead
+     *     to different servers, and the {@code Mono} fails.
      */
     Mono<WaitResult> deleteMarkerAndAwaitReplicas(SameServerProofKey marker, Duration waitTimeout) {
         return Mono.defer(() -> {

@@ -59,9 +59,10 @@ final class ConcurrentGcHeapCheck {
         long heap = Runtime.getRuntime().maxMemory();
         if (generational) {
             long earlier = collector.getCollectionCount();
-            // The old generation's last reported usage may be outdated, so report a full heap only once that figure has
-            // changed. A higher GC count is not enough: Shenandoah also counts young cycles, which do not update the
-            // figure.
+            // The JVM reports the old generation's usage as of its last collection, which may have been long ago.
+            // Remember that outdated figure now. The predicate below answers "not full" until the JVM reports a
+            // different figure. Waiting for a higher GC count would not be enough: Shenandoah also counts young
+            // collections, which do not update the figure.
             long stale = usedAfterLastCollection();
             return backlog ->
                     // Under generational Shenandoah, this check can keep reporting a full heap after old data has

@@ -15,11 +15,12 @@ final class LiveHeapForecast {
 
     private static final double ALMOST_EXHAUSTED_RATIO = 0.9;
     /**
-     * Sets how strongly the survival rate is smoothed. That rate is the share of new data that survives a GC cycle,
-     * kept as a running weighted average.
+     * Controls how slowly the estimated survival rate follows new measurements; a larger value reacts more slowly. The
+     * survival rate is the share of newly allocated bytes that survive a GC cycle.
      *
-     * <p>After each cycle, the cycle's own rate is weighted by the bytes of new data that the cycle examined. The
-     * previous average is weighted by this constant times the maximum heap size.
+     * <p>After each cycle, the old estimate is averaged with the rate that the cycle measured. The old estimate counts
+     * as if it had been measured on this fraction of the maximum heap. So with 0.125, a cycle that examined an eighth
+     * of the heap counts as much as the old estimate.
      */
     private static final double PREVIOUS_RATE_WEIGHT = 0.125;
 
@@ -82,8 +83,9 @@ final class LiveHeapForecast {
         if (factor < 1) {
             return leftByLastCycle * factor;
         }
-        // Above 90% usage, ZGC could run out of memory in the next cycle, so a low estimate of the live data is
-        // dangerous. Assume then that the live data has kept growing with the number of unfinished lock calls.
+        // When the heap is over 90% full, ZGC could run out of memory in the next GC cycle, so underestimating the live
+        // data is dangerous. In that case, allow for live data that was added since the last cycle. Assume that the
+        // addition is proportional to the increase in unfinished lock calls since that cycle.
         return used > ALMOST_EXHAUSTED_RATIO * maxHeap ? leftByLastCycle + growth * (factor - 1) : leftByLastCycle;
     }
 }
