@@ -10,9 +10,9 @@ import java.util.function.Function;
 public interface HoldAgeListener extends LockListener {
 
     /**
-     * Receives the function that reports the age of the oldest held lock. Each locks instance that is built with this
-     * listener calls this method once. The instance keeps the function reachable, so the listener may refer to the
-     * function weakly.
+     * Receives the function that reports the age of the oldest held lock. Each {@code ReactiveRedisLocks} that is built
+     * with this listener calls this method once. That {@code ReactiveRedisLocks} keeps a strong reference to the
+     * function, so the listener may store the function in a weak reference.
      *
      * @param oldestHold a function that takes a {@link LockOptions#name(String) lock name} and returns for how long the
      *     oldest lock with that name has been held, or zero if none is held. The function visits every held lock, and

@@ -112,10 +112,10 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
                 error -> error instanceof LockUnavailableException && shutdown.mustRejectAcquisition(false), error -> {
                     Mono<RedisLock> rejection = shutdown.failAfterLeaderTerm(term, error);
                     if (multiKeyPart != null) {
-                        // This key is one of several that a call such as withLocks needs. The library is shutting down
-                        // and grants no new locks, so that call cannot succeed. However, the call gets its error only
-                        // after a delay. Release its other keys now, or it would keep them during the delay and hold up
-                        // the shutdown.
+                        // A shutdown has rejected one key of a call that needs several, such as withLocks. The call
+                        // runs inside whileLeader, so its error is held back until the leadership ends, to let the
+                        // leader's other work finish. Release the call's other keys now. Otherwise the call would keep
+                        // them until its error arrives, and hold up the shutdown.
                         multiKeyPart.releaseAllAndAbort(rejection);
                     }
                     return UsingWhenLocksToRelease.abortEnclosingAcquisitions(context, rejection);

@@ -24,10 +24,10 @@ record LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> 
     /**
      * The default time for which Redis keeps a key's last fencing token.
      *
-     * <p>A new token is greater than the stored one, and at least the server's time in microseconds. Once the stored
-     * token has expired, the new token comes from the clock alone. If that clock is behind, the new token can be lower
-     * than the last one. Keeping the token for a day gives the clock time to catch up. A clock can be behind when the
-     * server is new, as after a failover or a new installation.
+     * <p>Fencing tokens must always increase. Redis normally takes a new token from its clock, but that clock can be
+     * behind, for example on a new primary after a failover. While Redis still has the last token, it makes sure that
+     * the new token is greater anyway. Once the last token has expired, only the clock counts. Keeping the token for a
+     * day gives the clock time to catch up.
      */
     static final Duration DEFAULT_FENCING_RETENTION = Duration.ofHours(24);
     static final Duration DEFAULT_CLOSE_TIMEOUT = Duration.ofSeconds(5);

@@ -6,12 +6,12 @@ import java.util.Set;
 import java.util.WeakHashMap;
 
 /**
- * Marks the lock exceptions that came from the work under a lock, rather than from acquiring that lock.
+ * Marks the lock exceptions that came from the application's work under a lock, rather than from acquiring that lock.
  *
- * <p>For example, the work may fail because a second lock is busy. A fallback for "the outer lock was busy" must not
- * run then, because it could repeat work that has already begun. So the predicates {@code busy()} and
- * {@code unavailable()} do not match a marked exception. The starter reports the mark as {@code workBegun} in its
- * problem details.
+ * <p>For example, the work may fail halfway because a second lock is busy. The application may have a fallback for the
+ * case that the first lock is busy. That fallback must not run now, because it could repeat work that has already
+ * begun. Applications select the errors for such fallbacks with {@code RedisLockException.busy()} and
+ * {@code RedisLockException.unavailable()}. These two predicates therefore never match a marked exception.
  *
  * <p>A mark is permanent, and applies to every caller that receives the same exception object. That is safe: at worst,
  * a caller gets the error instead of running its fallback.

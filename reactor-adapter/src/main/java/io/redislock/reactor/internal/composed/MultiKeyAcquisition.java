@@ -265,10 +265,10 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
                 Mono.defer(() -> locks.acquireOrFail(keys.get(index), budget.optionsWithRemainingWait()))
                         .subscribe(this);
                 if (!servedByEngine) {
-                    // The request has not reached the library yet: the application's wrapper around ReactiveRedisLocks
-                    // may be making it wait for another caller. So treat this key as busy, and release the keys that
-                    // sort after it. Calls avoid deadlocks by never waiting for a key while they hold a key that sorts
-                    // later.
+                    // This multi-key call requests each key through ReactiveRedisLocks, which the application may have
+                    // wrapped. The wrapper has not passed this request on yet, and may be making it wait for another
+                    // caller. Waiting for one key while holding keys that sort after it can cause a deadlock. So treat
+                    // this key as busy, which releases those later keys.
                     onWaitStarted();
                 }
             }
@@ -278,10 +278,10 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         public void attachEngine(EngineClockAndStatus engine) {
             servedByEngine = true;
             budget.startClock(engine.time());
-            // Allow this call to request its keys in parallel from now on. That is safe only if busy keys are reported,
-            // so that the call can give up keys instead of deadlocking with another call. The application's own
-            // ReactiveRedisLocks, such as a test double, might not report them. The library's implementation does, and
-            // only that implementation calls this method.
+            // Only the library's own ReactiveRedisLocks calls this method, so from now on this multi-key call may
+            // request its keys in parallel. Parallel requests can deadlock with another call, unless this call learns
+            // that a key is busy and then gives up other keys. The library's implementation tells the call about each
+            // busy key. Another implementation, such as a test double, might not.
             spareCallCapacity = engine.spareCallCapacity();
         }
 
@@ -292,9 +292,10 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         @Override
         public void onWaitStarted() {
             updateIfStillCurrent(steps -> {
-                // While this key is busy, the call gives up the keys that sort after it. The arrival of this key's lock
-                // then makes the call request those keys again. A late "busy" report can come after the lock has
-                // already arrived. Ignore such a report, because keys released now would never be requested again.
+                // A multi-key call has been told that this key is busy. To avoid a deadlock, the call now releases its
+                // keys that sort after this key. It requests them again when this key's lock arrives. But the "busy"
+                // report can be late, and come after the lock. In that case, release nothing, because the released keys
+                // would never be requested again.
                 if (lock == null) {
                     releasePartsFrom(index + 1, steps);
                 }

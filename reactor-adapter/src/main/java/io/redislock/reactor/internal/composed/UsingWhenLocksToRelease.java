@@ -156,13 +156,13 @@ public final class UsingWhenLocksToRelease {
     }
 
     /**
-     * Stops every surrounding {@code RedisLock.usingWhen} that is still acquiring its locks, and releases the locks
-     * acquired so far.
+     * Makes a {@code RedisLock.usingWhen} stop acquiring and release its locks at once, after a shutdown has rejected
+     * one of its acquisitions. Does the same for any outer {@code usingWhen} that is still acquiring.
      *
-     * <p>The library calls this method when a shutdown rejects a lock call inside {@code whileLeader}, which runs work
-     * while this process is the elected leader. The library delays that call's error until the leadership ends, so that
-     * the error does not cancel the leader's other work. A {@code usingWhen} that waited for the error would keep its
-     * locks meanwhile, and hold up the shutdown.
+     * <p>A {@code usingWhen} may acquire several locks as part of an elected leader's work ({@code whileLeader}). If a
+     * shutdown rejects one of these acquisitions, the library holds the error back until the leadership ends. An
+     * immediate error would cancel the leader's other work. Without this method, the {@code usingWhen} would keep its
+     * earlier locks until the error arrives, and hold up the shutdown.
      *
      * @param rejection signals the delayed error. Each {@code usingWhen} releases its locks now, but fails only when
      *     this error arrives.
@@ -214,11 +214,11 @@ public final class UsingWhenLocksToRelease {
 
     private void warnOrAbortOnSelfDeadlock(TrackedLock blocking, String key, boolean isFirstBusy, long nowNanos) {
         Duration blockingTime = measureSelfDeadlockDuration(blocking, nowNanos);
-        // A request has found a lock busy that its own usingWhen holds. A single such request may be harmless, because
-        // a parallel branch of the application's Mono may yet release the lock. But a retry loop makes one request
-        // after another, and could keep the key locked forever. So assume such a loop if a new request starts to wait
-        // long after the first request was blocked. "Long" means at least the lock's configured expiry. In that case,
-        // make usingWhen release its locks and fail.
+        // usingWhen keeps every lock that the application's Mono acquires. Here that Mono has requested one of these
+        // locks again, and so waits for itself. One such wait may be harmless, because a parallel branch of the Mono
+        // may still release the lock. But if the Mono retries after every timeout, the key could stay locked forever.
+        // So if a new wait begins at least one lock expiry after the first wait, assume such a retry loop. Then make
+        // usingWhen release its locks and fail.
         if (isFirstBusy && blockingTime.compareTo(blocking.grant.options().expiry()) >= 0) {
             abortAcquisition.accept(Mono.error(() ->
                     new IllegalStateException("RedisLock.usingWhen has given up and released "
@@ -308,19 +308,21 @@ public final class UsingWhenLocksToRelease {
         if (others.isEmpty() && toDispose.isEmpty()) {
             return firstRelease;
         }
-        // Release the remaining locks through Redis, instead of handing them directly to waiting calls in this process.
-        // Removing WorkEnd from the Reactor context turns that handoff off. A handoff is safe only if it starts on the
-        // thread where the application's work ended, because a doFinally of the work may still be running there. These
-        // releases may start on another thread, so a handoff could let the next holder run alongside that doFinally.
+        // A released lock can be handed directly to a waiting call in this process. The previous holder's doFinally may
+        // still be running then, so the handoff first waits for the releasing thread to finish its current task. That
+        // wait helps only if the release starts on the thread that runs the doFinally. The releases below may start on
+        // another thread, so the next holder could run alongside the doFinally. Removing WorkEnd from the context turns
+        // the handoff off, so these locks are released through Redis.
         Mono<Boolean> otherReleases = CompositeLock.runOnAllParts(others, RedisLock::release)
                 .contextWrite(context -> context.delete(WorkEnd.class));
         Mono<Signal<Boolean>> outcome = firstRelease.materialize().cache();
-        // The application may have given usingWhen its own wrapper around several locks. The wrapper's release() may
-        // still need those locks at first, for example to save data. So usingWhen calls that release(), and right after
-        // the call checks whether any lock has been released yet:
-        // - If none has, the wrapper may still need the locks. Wait for release() to finish, then release the rest.
-        // - If one has, the wrapper is done with the locks. Release the rest at once, or they could expire during a
-        //   needless wait and be reported as lost.
+        // The application may have given usingWhen its own wrapper around several locks. The wrapper's release() is
+        // asynchronous, and may use the locks before releasing them, for example to save data. So start the wrapper's
+        // release() first, and then immediately check the locks:
+        // - If no lock has been released yet, the wrapper may still be using them. Wait until its release() has
+        //   finished, and then release the remaining locks.
+        // - If a lock has been released, the wrapper has finished using them. Release the remaining locks at once, or
+        //   they could expire during a needless wait and be reported as lost.
         Mono<Boolean> orderedOtherReleases =
                 Mono.defer(() -> held.stream().anyMatch(UndecoratedGrantedLock::isReleasedByHolder) ? otherReleases
                         : outcome.then(otherReleases));

@@ -106,9 +106,10 @@ final class FlightCaller<T> {
      */
     void finishWith(Mono<T> outcome) {
         waitResources.dispose();
-        // The result may arrive on an event loop. The library limits the time that subscribers may spend there, but
-        // does not check that limit between callers that share one result. So always switch threads, or those callers'
-        // subscribers together could stall the event loop.
+        // Many callers of singleFlight can be waiting for the same result, which may arrive on an event loop. Always
+        // deliver it on another thread, or their subscribers would run back to back and could stall the loop. The
+        // library's usual time limit for subscribers on an event loop would not help, because it is not checked again
+        // for each of these callers.
         flightRegistry.signals.deliverOnOtherThread(() -> sink.success(outcome));
     }
 }

@@ -59,8 +59,8 @@ public final class SingleFlight {
             Mono<T> lookup, Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
         ValueLookupAndComputation<T> loader = validateAndBundleLoaderArguments(locks, key.name(), options, lookup,
                 compute);
-        // This call is never subscribed to. It rejects unsupported options now, instead of at the first lookup that
-        // misses.
+        // Call acquireOrFail only to validate the options, and discard its Mono: the method throws at once if an option
+        // is unsupported. Otherwise the mistake would stay hidden until a lookup finds no value and the lock is needed.
         locks.acquireOrFail(key.name(), options);
         return callWithDecoratorHooksFromContext(hooks ->
                 flightRegistry.lookUpOrJoinFlight(loader, (callOptions, work) -> Mono.defer(() -> GuardedWork.one(

@@ -169,8 +169,10 @@ final class SingleFlightExecution<T> {
             Function<FlightCaller<T>, Mono<T>> outcome) {
         copyCallers().stream().filter(affected).forEach(caller -> removeAndFinishCaller(caller, outcome.apply(caller)));
         boolean nested = copyCallers().stream().anyMatch(FlightCaller::isCalledFromLockedWork);
-        // Mark the new request so that load shedding favors it. The remaining callers already count toward the limit on
-        // unfinished calls. Without the mark, they could fill that limit and cause their own request to be refused.
+        // Acquire the lock again on behalf of the callers that still wait for the value. Each of these callers counts
+        // toward the process's limit on unfinished calls, and the acquisition counts as one more call. The callers
+        // alone could fill that limit, and the acquisition that they need would then be refused. So give the
+        // acquisition priority in load shedding.
         acquireAndLoad(WaitBudget.withEndlessWait(loader.options()),
                 CallContext.withAdmissionPriority(CallContext.withoutEnclosingWork(firstCaller.context(), nested)),
                 failure -> failCallersOrRetryForNested(failure, nested));
@@ -214,9 +216,10 @@ final class SingleFlightExecution<T> {
 
     private void failAllCallers(Throwable failure) {
         RedisLock held = lock;
-        // If the load fails after acquiring its lock and all callers have left, log the error, which would otherwise go
-        // unnoticed. Skip the log when the load is for a Spring cache. Such a load carries on even after losing its
-        // lock, so a logged "lock lost" error would be a false alarm.
+        // If the lock was acquired but all callers have stopped waiting, no caller receives this error, so log it.
+        // Loads for a Spring cache are exempt. They normally report their own failures as result values, so an error
+        // here usually just says that the lock was lost. A cache load carries on without its lock, so logging that
+        // error would be a false alarm.
         if (!finishAllCallers(errorPerCaller(failure)) && held != null
                 && !ExpectedLockDeletionMarker.isMarked(firstCaller.context())) {
             GuardedWork.logUnawaited(held, failure);

@@ -69,9 +69,9 @@ final class AggregatedWarning {
     synchronized void logSummaryAndStopTimer() {
         timer.dispose();
         logSummary();
-        // The library is shutting down, but this warning can still occur afterwards. Reset the flag, so that the next
-        // occurrence is logged as a warning. Otherwise it could appear only at debug level, because no more summaries
-        // will be logged. Any occurrences after that first one are logged only at debug level.
+        // Repeats of this warning are normally logged at debug level and counted in a periodic summary. The summaries
+        // have now stopped for good, so a repeat during the rest of the shutdown could go unnoticed. So log the next
+        // repeat as a warning again. Any further repeats appear only at debug level.
         aggregating = false;
     }
 }

@@ -27,9 +27,12 @@ import reactor.core.scheduler.Scheduler;
  *
  * <p>Closing the {@code ReactiveRedisLocks} waits for the calls that were passed to the pool.
  *
- * @param scheduler the scheduler that delivers results, or {@code null} if none is configured
- * @param listener the application's listeners, wrapped so that they never throw. A listener may be slow, so wrap each
- *     call to it in a method such as {@link #runHereOrOffload}.
+ * <p>The application may also configure a scheduler for its results. The thread chosen above then passes each result on
+ * to that scheduler, which calls the subscriber.
+ *
+ * @param scheduler the application's scheduler for results, or {@code null} if none is configured
+ * @param listener one listener that notifies all of the application's listeners and never throws. It may be slow, so
+ *     call it only through a method that chooses the thread, such as {@link #runHereOrOffload}.
  */
 public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler scheduler, LockListener listener,
         OutageReporter outages, ShutdownPhaseTracker shutdown, AdmissionControl admission) {

@@ -56,8 +56,9 @@ public final class HolderNoteWriter {
      * exists already, it is written again only if it would expire before the lease does.
      */
     void writeOrRefresh(HeldLeaseState held) {
-        // Allow twice as many notes if only an elected leader (whileLeader) uses this lock. The leader then gets its
-        // note even when ordinary locks have used up the normal limit.
+        // A note is an extra Redis key that tells operators who holds a lock. This writer limits the total number of
+        // its notes, so ordinary locks could leave no room for the note of an elected leader (whileLeader). So apply
+        // twice the limit if only a leader uses this lock.
         StoredNote note = getOrCreateNote(held, held.holders().isLeaderTermWithoutJobs() ? 2 * MAX_NOTES : MAX_NOTES);
         if (note == null) {
             return;

@@ -12,13 +12,14 @@ import org.jspecify.annotations.Nullable;
  * The local timer that marks a held lock as lost when the lock expires or reaches its maximum hold time,
  * {@code maxHold}. It needs no Redis command for that.
  *
- * <p>Each time the timer fires, it checks how much time the lock has left. If time is left, the timer sets itself
- * again. Extending the lock therefore need not move the timer. If the application sets a new expiry, which may be
- * sooner, {@link HeldLease} runs the check at once.
+ * <p>Each time the timer fires, it checks how much time the lock has left. If time is left, for example because the
+ * lock was renewed, the timer sets itself again. The application can also replace the lock's expiry with a shorter one,
+ * which the timer would notice too late. So after the expiry has been replaced, {@link HeldLease} runs the check at
+ * once.
  *
- * <p>A call that locks several keys holds its first keys while it waits for the others. Those first keys are
- * <i>reserved</i>: the wait does not count as hold time. They are renewed even if the options turn renewal off, so
- * that they do not expire before the work starts.
+ * <p>A call that locks several keys holds its first keys while it waits for the others. During that wait, the first
+ * keys are <i>reserved</i>, which has two effects. This timer does not count the wait toward {@code maxHold}. And
+ * {@code HeldLease} renews the keys even if the options turn renewal off, so that they do not expire during the wait.
  *
  * <p>This class also has two smaller jobs:
  * <ul>
