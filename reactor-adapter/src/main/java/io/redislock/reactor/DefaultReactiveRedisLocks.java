@@ -94,7 +94,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
                 .cache();
         this.flights = new SingleFlightRegistry(leases, time, closing, signals, admission);
         this.holds = new LocalHoldInspectorAndRevoker(table);
-        settings.listeners().forEach(holds::attachHoldAgeListener);
+        settings.listeners().forEach(holds::supplyHoldAgeLookupTo);
         table.watch(leases);
     }
 

@@ -118,7 +118,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
                         // them until its error arrives, and hold up the shutdown.
                         multiKeyPart.releaseAllAndAbort(rejection);
                     }
-                    return UsingWhenLocksToRelease.abortEnclosingAcquisitions(context, rejection);
+                    return UsingWhenLocksToRelease.abortEnclosingAcquisitionsNow(context, rejection);
                 });
     }
 

@@ -122,7 +122,7 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
     private <T> Mono<T> refusal(LockKey key, @Nullable WorkScope term, ContextView context) {
         Throwable closed = Unavailable.closed(key);
         return term == null ? Mono.error(closed)
-                : UsingWhenLocksToRelease.abortEnclosingAcquisitions(context,
+                : UsingWhenLocksToRelease.abortEnclosingAcquisitionsNow(context,
                         closing.failAfterLeaderTerm(term, closed));
     }
 

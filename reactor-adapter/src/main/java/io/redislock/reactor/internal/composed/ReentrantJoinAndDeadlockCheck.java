@@ -48,7 +48,7 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
     public @Nullable RedisLock joinEnclosingLease(WorkScope enclosing, ContextView context) {
         List<UndecoratedGrantedLock> grants = enclosing.findGrantsForKey(key);
         if (!options.isReentrant()) {
-            checkForSelfDeadlock(grants);
+            warnOrFailOnSelfDeadlock(grants);
             return null;
         }
         String rejectionReason = null;
@@ -103,7 +103,7 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
      * Logs a warning if this non-reentrant call would wait for a lock that an outer call, such as a surrounding
      * {@code withLock}, holds. Throws if the outer call holds a read lock and this call wants the write lock.
      */
-    private void checkForSelfDeadlock(List<UndecoratedGrantedLock> grants) {
+    private void warnOrFailOnSelfDeadlock(List<UndecoratedGrantedLock> grants) {
         for (UndecoratedGrantedLock grant : grants) {
             SharingMode heldSharing = SharingMode.of(grant.options());
             // Ignore a lock that is held through a different ReactiveRedisLocks, which may use a different Redis.

@@ -168,7 +168,7 @@ public final class UsingWhenLocksToRelease {
      *     this error arrives.
      * @return {@code rejection}, unchanged
      */
-    public static <T> Mono<T> abortEnclosingAcquisitions(ContextView jobContext, Mono<T> rejection) {
+    public static <T> Mono<T> abortEnclosingAcquisitionsNow(ContextView jobContext, Mono<T> rejection) {
         for (UsingWhenLocksToRelease each = findEnclosing(jobContext); each != null; each =
                 findEnclosing(each.outerContext)) {
             each.abortAcquisition.accept(rejection);

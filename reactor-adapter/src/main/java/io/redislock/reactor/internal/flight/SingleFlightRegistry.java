@@ -62,7 +62,7 @@ public final class SingleFlightRegistry {
                     : joinOrStartFlightUnlessClosing(loader, lockRunner, key, nested)
                             .onErrorResume(failure -> isRejectedByClosing(failure, nested),
                             rejection -> nested || enclosing == null ? Mono.error(rejection)
-                                    : UsingWhenLocksToRelease.abortEnclosingAcquisitions(context,
+                                    : UsingWhenLocksToRelease.abortEnclosingAcquisitionsNow(context,
                                             shutdown.failAfterLeaderTerm(enclosing, rejection)))));
         }));
     }

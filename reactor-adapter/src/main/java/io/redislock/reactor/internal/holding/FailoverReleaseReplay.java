@@ -184,7 +184,7 @@ final class FailoverReleaseReplay {
         }
 
         void startPass() {
-            pacer.onPassStarted();
+            pacer.forgetEarlierSuccessfulReads();
             runningPass.update(clock.delay(Duration.ZERO)
                     .expand(tick -> replayNextKeysAndEmitDelay().flatMap(clock::delay))
                     .subscribe());

@@ -283,7 +283,7 @@ public final class HeldLease extends HeldLeaseState {
         if (isAwaitingReplicas()) {
             return;
         }
-        if (reason != LockLoss.CLOSED || !holders().isLeaderTermWithoutJobs()) {
+        if (reason != LockLoss.CLOSED || !holders().isHeldOnlyForLeadership()) {
             logLoss(reason, heldFor);
         }
         if (wasRevokedWhileHeld()) {

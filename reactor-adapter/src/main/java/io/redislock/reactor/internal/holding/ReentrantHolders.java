@@ -141,7 +141,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
      * reentrancy. A graceful shutdown does not wait for such a lease to be released, because an elected leader normally
      * keeps running until it is cancelled.
      */
-    boolean isLeaderTermWithoutJobs() {
+    boolean isHeldOnlyForLeadership() {
         return firstHolder.isLeaderTerm() && !hasOpenHolderMatching(holder -> !holder.isLeaderTerm());
     }
 
@@ -160,7 +160,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
             // Shutdown first waits for running work to finish, so make it wait while this lease is in use. The
             // exception is a lease that only whileLeader uses, because an elected leader normally runs until it is
             // cancelled.
-            if (!isDone() && !isLeaderTermWithoutJobs()) {
+            if (!isDone() && !isHeldOnlyForLeadership()) {
                 drainBlocker = drainBlocker == null ? shutdown.delayDrain() : drainBlocker;
                 return;
             }

@@ -71,7 +71,7 @@ final class ReleaseReplayPacer {
         return rateLimit == RateLimitCertainty.CONFIRMED;
     }
 
-    synchronized void onPassStarted() {
+    synchronized void forgetEarlierSuccessfulReads() {
         anyKeyChecked = false;
     }
 

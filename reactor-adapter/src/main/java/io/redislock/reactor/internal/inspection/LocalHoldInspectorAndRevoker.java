@@ -35,7 +35,7 @@ public final class LocalHoldInspectorAndRevoker {
         this.table = table;
     }
 
-    public void attachHoldAgeListener(LockListener listener) {
+    public void supplyHoldAgeLookupTo(LockListener listener) {
         if (listener instanceof HoldAgeListener holdAgeListener) {
             Steps.run(() -> holdAgeListener.attached(oldestHoldAgeByName));
         }

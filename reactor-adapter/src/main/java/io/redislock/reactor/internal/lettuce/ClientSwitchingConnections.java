@@ -176,12 +176,13 @@ final class ClientSwitchingConnections implements Connections {
 
     private synchronized void connectOrAwaitClient(CurrentClientRoute next) {
         if (route == next) {
-            Mono<?> step = next.client == null ? awaitClient(next) : connectWithRetries(next, next.client);
+            Mono<?> step = next.client == null ? pollForClientThenReconnect(next)
+                    : connectWithRetries(next, next.client);
             connectTask.update(step.delaySubscription(TimeSource.SYSTEM.delay(Duration.ZERO)).subscribe());
         }
     }
 
-    private Mono<?> awaitClient(CurrentClientRoute waiting) {
+    private Mono<?> pollForClientThenReconnect(CurrentClientRoute waiting) {
         return sourceClient.doOnError(cause -> rememberLastConnectFailure(waiting, cause))
                 // Keep asking for the Lettuce client. Ask again soon if the connection factory is merely stopped. Wait
                 // longer after any other failure, such as a bean that cannot be created.

@@ -186,7 +186,7 @@ public final class CrossProcessContentionState {
         if (pauseSchedule == null) {
             pauseSchedule = new FairnessPauseSchedule(now, hasQueue);
         } else if (timeSliceStarted && !roomLeft) {
-            pauseSchedule.startPauseIfDue(now, hasQueue, roundTripNanos);
+            pauseSchedule.pauseAcquiringIfDue(now, hasQueue, roundTripNanos);
         }
     }
 
@@ -236,7 +236,7 @@ public final class CrossProcessContentionState {
          * clients then have time to notice the release and acquire the key. Does nothing if the previous pause was too
          * recent.
          */
-        void startPauseIfDue(long nowNanos, boolean hasQueue, long roundTripNanos) {
+        void pauseAcquiringIfDue(long nowNanos, boolean hasQueue, long roundTripNanos) {
             if (nowNanos - intervalStartNanos >= Math.min(intervalNanos, hasQueue ? MAX_INTERVAL_NANOS
                     : MAX_INTERVAL_WITHOUT_QUEUE_NANOS)) {
                 pausing = true;

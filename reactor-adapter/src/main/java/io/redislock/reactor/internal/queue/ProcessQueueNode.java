@@ -148,7 +148,7 @@ public final class ProcessQueueNode {
         renewalTimer.update(queues.time.schedule(this::renewNodeAndTail, ProcessQueueStore.RENEWAL_PERIOD));
         Mono.whenDelayError(store.renewIfExists(CrossProcessQueueManager.nodeKey(key, id)),
                 store.renewIfExists(CrossProcessQueueManager.tailKey(key)))
-                .subscribe(null, this::reportFailureAndAssumeFirst);
+                .subscribe(null, this::suspendQueueingAndAssumeFirst);
     }
 
     /**
@@ -189,7 +189,7 @@ public final class ProcessQueueNode {
             // If the key is absent, write it once with a short expiry, to avoid a memory leak in Redis. Client tracking
             // remembers each key that was read until the key changes, and this key would never change again.
             return result.reply().isPresent() ? Mono.empty() : store.getAndSet(predecessorKey, PASSED);
-        }).subscribe(null, this::reportFailureAndAssumeFirst);
+        }).subscribe(null, this::suspendQueueingAndAssumeFirst);
     }
 
     private void updatePositionFromPredecessorValue(String nodeValue) {
@@ -218,7 +218,7 @@ public final class ProcessQueueNode {
         }
     }
 
-    private void reportFailureAndAssumeFirst(Throwable failure) {
+    private void suspendQueueingAndAssumeFirst(Throwable failure) {
         queues.backOffFromQueueing(failure);
         transitionTo(State.FIRST);
     }

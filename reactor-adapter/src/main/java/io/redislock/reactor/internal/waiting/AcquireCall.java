@@ -193,7 +193,7 @@ abstract class AcquireCall {
 
     // ---- signals --------------------------------------------------------------------------------------------------
 
-    void reportBusyAttempts() {
+    void notifyListenersOfBusyAttempts() {
         dispatchSignal(() -> { });
     }
 

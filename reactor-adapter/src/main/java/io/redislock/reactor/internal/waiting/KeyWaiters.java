@@ -151,7 +151,7 @@ final class KeyWaiters {
             if (first == null) {
                 return renewalNanos;
             }
-            long attemptNanos = planNextAttempt(first, now);
+            long attemptNanos = planAttemptAndQueueIfNeeded(first, now);
             // The next attempt is due now.
             if (attemptNanos <= now) {
                 startAttempt(first, now);
@@ -192,7 +192,7 @@ final class KeyWaiters {
      * turns, in the order of a queue in Redis. If this process has to wait for its turn, this method also adds it to
      * that queue.
      */
-    private long planNextAttempt(Waiter first, long now) {
+    private long planAttemptAndQueueIfNeeded(Waiter first, long now) {
         if (attemptTracker.mustRepeatAttempt()) {
             return attemptTracker.repeatAtNanos();
         }
@@ -291,7 +291,7 @@ final class KeyWaiters {
             // Redis granted the lock, but no waiting call received it. For example, the lock may have expired before
             // the reply arrived. So try again, but do not restart the waiting calls' command timeouts. Otherwise a call
             // would retry forever if its lock always expired before the reply.
-            attemptTracker.repeatAttemptWithoutRestartingTimeouts(now, now);
+            attemptTracker.scheduleRepeatWithoutRestartingTimeouts(now, now);
             return;
         }
         attemptTracker.onReply(now);
@@ -313,7 +313,7 @@ final class KeyWaiters {
                 // triggered an extra attempt on its behalf, and Redis replied "busy". Report that attempt to the lock
                 // listeners here, because the code below skips sleeping calls.
                 requester.recordBusyAttemptForListeners(true);
-                steps.then(requester::reportBusyAttempts);
+                steps.then(requester::notifyListenersOfBusyAttempts);
             }
             // A "busy" reply with a remaining time of zero means that the key is free by now. So repeat even a call's
             // last attempt, instead of failing the call on a free key. The Redlock store, for example, gives this reply
@@ -401,7 +401,7 @@ final class KeyWaiters {
                     localHolder == null ? null : localHolder.heldDuration(), neverExpires));
             return;
         }
-        steps.then(waiter::reportBusyAttempts);
+        steps.then(waiter::notifyListenersOfBusyAttempts);
         if (canSkipRetries(waiter)) {
             waiters.idle(waiter);
         } else {
@@ -434,7 +434,7 @@ final class KeyWaiters {
             return;
         } else {
             // The command has timed out without running. The other waiters go on, because they have their own timeouts.
-            attemptTracker.repeatAttemptWithoutRestartingTimeouts(now, nextTickNanos);
+            attemptTracker.scheduleRepeatWithoutRestartingTimeouts(now, nextTickNanos);
         }
         steps.send(() -> attempt.cleanUpAfter(failure));
     }
@@ -462,7 +462,7 @@ final class KeyWaiters {
      */
     void endAndReleaseTimedOutAttempt(Attempt attempt, long now) {
         if (attempt == attemptTracker.currentAttempt()) {
-            attemptTracker.repeatAttemptWithoutRestartingTimeouts(now, now);
+            attemptTracker.scheduleRepeatWithoutRestartingTimeouts(now, now);
             steps.send(attempt::releaseAll);
         }
     }

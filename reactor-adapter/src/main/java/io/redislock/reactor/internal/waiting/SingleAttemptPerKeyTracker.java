@@ -99,7 +99,7 @@ final class SingleAttemptPerKeyTracker {
      * <p>Each call that waits for the key fails if it gets no usable reply within its command timeout. Those timeouts
      * keep running. If every repetition restarted them, a call could retry forever.
      */
-    void repeatAttemptWithoutRestartingTimeouts(long now, long atNanos) {
+    void scheduleRepeatWithoutRestartingTimeouts(long now, long atNanos) {
         silentSinceNanos = timeoutStartExcludingLocalDelayNanos(now);
         state = State.MUST_REPEAT;
         attempt = null;

@@ -56,11 +56,11 @@ final class BlockingWorkRunner<T> {
     }
 
     private void scheduleOn(Scheduler configured) {
-        LockHolderTaskAwaitingThread task = new LockHolderTaskAwaitingThread(scope.time(), lock.key(), () -> {
+        QueuedLockHolderTask task = new QueuedLockHolderTask(scope.time(), lock.key(), () -> {
             if (Schedulers.isInNonBlockingThread()) {
                 scheduleOnDefaultThreads();
             } else {
-                callFunction(configured);
+                callFunctionAndEmitResult(configured);
             }
         });
         try {
@@ -76,15 +76,15 @@ final class BlockingWorkRunner<T> {
         Scheduler elastic = Schedulers.boundedElastic();
         Scheduler unblocked = BlockingWorkThreadMarker.chooseDeadlockFreeScheduler(elastic, nestingLevel,
                 sink.contextView());
-        LockHolderTaskAwaitingThread task = new LockHolderTaskAwaitingThread(scope.time(), lock.key(),
-                () -> callFunction(elastic));
+        QueuedLockHolderTask task = new QueuedLockHolderTask(scope.time(), lock.key(),
+                () -> callFunctionAndEmitResult(elastic));
         queuedTasks.add(unblocked == elastic
                 ? task.scheduleOnElasticOrSpare(
                         SpareThreadPoolRegistry.forBoundedElastic().poolForNestingLevel(nestingLevel))
                 : task.scheduleOn(unblocked));
     }
 
-    private void callFunction(Scheduler scheduler) {
+    private void callFunctionAndEmitResult(Scheduler scheduler) {
         Disposable hold = scope.deferRelease(() -> cancelled || lock.loss().isPresent());
         T value = null;
         Throwable failure = null;

@@ -54,7 +54,7 @@ public final class ExpectedLockDeletionMarker {
         return isDeletion(loss) && isMarked(acquisition);
     }
 
-    public static boolean wasDeleted(RedisLock lock) {
+    public static boolean wasLostThroughDeletion(RedisLock lock) {
         return lock.loss().filter(ExpectedLockDeletionMarker::isDeletion).isPresent();
     }
 

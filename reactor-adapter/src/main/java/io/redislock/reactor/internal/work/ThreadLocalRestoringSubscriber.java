@@ -110,13 +110,13 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
 
     /**
      * Wraps a scheduler to warn if code that already holds a lock waits long for a thread. Each task runs as a
-     * {@link LockHolderTaskAwaitingThread}, which logs the warning.
+     * {@link QueuedLockHolderTask}, which logs the warning.
      */
     private record SlowDeliveryWarningScheduler(Scheduler scheduler, WorkScope work, String key) implements Scheduler {
 
         @Override
         public Disposable schedule(Runnable task) {
-            return new LockHolderTaskAwaitingThread(work.time(), key, task).scheduleOn(scheduler);
+            return new QueuedLockHolderTask(work.time(), key, task).scheduleOn(scheduler);
         }
 
         @Override

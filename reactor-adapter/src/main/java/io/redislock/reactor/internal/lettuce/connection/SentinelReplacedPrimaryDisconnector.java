@@ -169,12 +169,12 @@ final class SentinelReplacedPrimaryDisconnector {
 
         private Flux<Long> pollWhileOpen(SentinelConnection sentinel) {
             connections.put(index, sentinel);
-            return pollSentinel(index, sentinel).doOnSuccess(any -> onPollSucceeded())
+            return pollSentinel(index, sentinel).doOnSuccess(any -> resetBackoffAndLogRecovery())
                     .then(TimeSource.SYSTEM.delay(POLL_INTERVAL))
                     .repeat(sentinel::isOpen);
         }
 
-        private void onPollSucceeded() {
+        private void resetBackoffAndLogRecovery() {
             retryPause.onSuccess();
             if (warned) {
                 warned = false;

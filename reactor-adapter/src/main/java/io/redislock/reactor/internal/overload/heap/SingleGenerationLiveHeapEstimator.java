@@ -60,7 +60,7 @@ final class SingleGenerationLiveHeapEstimator {
         long used = pool.getUsage().getUsed();
         if (cyclesNow != cyclesSeen) {
             cyclesSeen = cyclesNow;
-            updateForecast(left, backlog);
+            updateForecastAfterGcCycle(left, backlog);
             freed = null;
         }
         if (freed == null) {
@@ -77,7 +77,7 @@ final class SingleGenerationLiveHeapEstimator {
      * has just ended. This needs a plausible estimate of the bytes that the cycle has freed. Without one, the method
      * starts a new forecast instead.
      */
-    private void updateForecast(long left, long backlog) {
+    private void updateForecastAfterGcCycle(long left, long backlog) {
         GcCycle cycle = lastGcCycle();
         if (freed != null && cycle != null && cycle.number() == cyclesSeen && hasReadingsDuring(cycle)) {
             freed.onHeapReading(left, backlog);

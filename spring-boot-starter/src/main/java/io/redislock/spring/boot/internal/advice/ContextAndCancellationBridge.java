@@ -126,12 +126,12 @@ public final class ContextAndCancellationBridge {
                 ContextAndCancellationBridge laterBridge = ended
                         ? actual.currentContext().getOrDefault(ContextAndCancellationBridge.class, null) : null;
                 (laterBridge == null ? ContextAndCancellationBridge.this : laterBridge)
-                        .subscribeUntilEnded(method, actual);
+                        .subscribeUntilOuterCallEnds(method, actual);
             }
         };
     }
 
-    private void subscribeUntilEnded(Publisher<Object> method, CoreSubscriber<? super Object> advice) {
+    private void subscribeUntilOuterCallEnds(Publisher<Object> method, CoreSubscriber<? super Object> advice) {
         Disposable hold = deferLockRelease();
         try {
             (ended ? Flux.empty() : Flux.from(method).takeUntilOther(endSignal.asMono()))

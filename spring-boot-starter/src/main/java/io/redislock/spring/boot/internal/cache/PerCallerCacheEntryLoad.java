@@ -64,7 +64,7 @@ final class PerCallerCacheEntryLoad<T> {
         // stored. Enable it only for Redis caches: other caches may log the exception or pass it to other callers.
         if (RedisCacheWriterAndName.of(entry.cache()).isPresent()) {
             lockDeletionCheck = lock.extend(expiry).onErrorReturn(false)
-                    .map(extended -> ExpectedLockDeletionMarker.wasDeleted(lock));
+                    .map(extended -> ExpectedLockDeletionMarker.wasLostThroughDeletion(lock));
         }
         return result;
     }

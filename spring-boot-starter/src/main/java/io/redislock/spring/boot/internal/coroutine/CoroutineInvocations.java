@@ -55,12 +55,12 @@ public final class CoroutineInvocations {
      */
     public static Publisher<Object> invokeHoldingLockUntilCoroutineEnds(MethodInvocation invocation) {
         if (!KotlinDetector.isSuspendingFunction(invocation.getMethod())) {
-            return LockReleaseDeferringContextElement.holdUntilCoroutineEnds(EmptyCoroutineContext.INSTANCE,
+            return LockReleaseDeferringContextElement.runCoroutineDeferringLockRelease(EmptyCoroutineContext.INSTANCE,
                     context -> invokeFlowFunction(invocation, context));
         }
         Object[] arguments = invocation.getArguments();
         Continuation<?> caller = (Continuation<?>) arguments[arguments.length - 1];
-        return LockReleaseDeferringContextElement.holdUntilCoroutineEnds(caller.getContext(), context -> {
+        return LockReleaseDeferringContextElement.runCoroutineDeferringLockRelease(caller.getContext(), context -> {
             arguments[arguments.length - 1] = new ContinuationWithContext(caller, context);
             return invokeSuspendingFunction(invocation);
         });

@@ -46,7 +46,7 @@ final class LockReleaseDeferringContextElement extends AbstractCoroutineContextE
      * @param caller the context that the coroutine inherits, except for its job
      * @param coroutine a function that creates a publisher, which runs the coroutine in the given context
      */
-    static Flux<Object> holdUntilCoroutineEnds(CoroutineContext caller,
+    static Flux<Object> runCoroutineDeferringLockRelease(CoroutineContext caller,
             Function<CoroutineContext, Publisher<?>> coroutine) {
         return new Flux<>() {
             @Override
@@ -58,7 +58,7 @@ final class LockReleaseDeferringContextElement extends AbstractCoroutineContextE
                 // Dispatchers.Unconfined, the coroutine starts inside the subscribe() call below. A cancel could arrive
                 // just before Kotlin's callback, and release the lock although the coroutine is about to run. To close
                 // that gap, also defer the release from now until subscribe() has returned.
-                Disposable startupHold = element.holdScopeAndTrackCoroutine(WorkScope::deferRelease);
+                Disposable startupHold = element.deferReleaseAndRegisterCoroutine(WorkScope::deferRelease);
                 try {
                     coroutine.apply(caller.minusKey(Job.Key).plus(element)).subscribe(actual);
                 } finally {
@@ -72,7 +72,7 @@ final class LockReleaseDeferringContextElement extends AbstractCoroutineContextE
     public Unit updateThreadContext(CoroutineContext context) {
         if (started.compareAndSet(false, true)) {
             Job job = JobKt.getJob(context);
-            Disposable hold = holdScopeAndTrackCoroutine(scope -> scope.deferRelease(job::isCancelled));
+            Disposable hold = deferReleaseAndRegisterCoroutine(scope -> scope.deferRelease(job::isCancelled));
             job.invokeOnCompletion(cause -> {
                 hold.dispose();
                 return Unit.INSTANCE;
@@ -86,7 +86,7 @@ final class LockReleaseDeferringContextElement extends AbstractCoroutineContextE
         // There is nothing to restore, because updateThreadContext stores nothing on the thread.
     }
 
-    private Disposable holdScopeAndTrackCoroutine(Function<WorkScope, Disposable> holdScope) {
+    private Disposable deferReleaseAndRegisterCoroutine(Function<WorkScope, Disposable> holdScope) {
         WorkScope scope = WorkScope.current(subscriberContext);
         Disposable registration = RunningCoroutines.registerCoroutine(subscriberContext);
         return scope == null ? registration : Disposables.composite(holdScope.apply(scope), registration);

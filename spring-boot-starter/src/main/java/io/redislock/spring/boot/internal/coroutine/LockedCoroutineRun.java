@@ -69,7 +69,7 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
      * coroutine has ended.
      */
     public Flux<Object> runInCallerContext(Function<CoroutineContext, Publisher<?>> coroutine) {
-        return LockReleaseDeferringContextElement.holdUntilCoroutineEnds(callerContext.plus(this), coroutine);
+        return LockReleaseDeferringContextElement.runCoroutineDeferringLockRelease(callerContext.plus(this), coroutine);
     }
 
     /**

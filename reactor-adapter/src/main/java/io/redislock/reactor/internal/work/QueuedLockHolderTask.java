@@ -25,7 +25,7 @@ import reactor.core.scheduler.Schedulers;
  * <p>If {@code boundedElastic()} is slow to start the task, the task may also be queued on a {@link SpareThreadPool}.
  * Only the first thread to reach the task runs it. Disposing cancels the task unless it has started.
  */
-final class LockHolderTaskAwaitingThread implements Disposable {
+final class QueuedLockHolderTask implements Disposable {
 
     /**
      * How long a task waits for {@code boundedElastic()} before it is also queued in the library's own fallback thread
@@ -56,9 +56,9 @@ final class LockHolderTaskAwaitingThread implements Disposable {
     private final Disposable.Swap timer = Disposables.swap();
     private final Disposable.Swap schedulerSubmission = Disposables.swap();
     private final Disposable.Swap spareSubmission = Disposables.swap();
-    private volatile @Nullable SchedulerBacklog backlog;
+    private volatile @Nullable SchedulerBacklogMonitor backlog;
 
-    LockHolderTaskAwaitingThread(TimeSource time, String key, Runnable task) {
+    QueuedLockHolderTask(TimeSource time, String key, Runnable task) {
         this.deadlines = time == TimeSource.SYSTEM ? SYSTEM_TIME_DEADLINES : new Deadlines(time);
         this.key = key;
         this.task = task;
@@ -70,7 +70,7 @@ final class LockHolderTaskAwaitingThread implements Disposable {
      *
      * @throws RejectedExecutionException if the scheduler rejects the task
      */
-    LockHolderTaskAwaitingThread scheduleOn(Scheduler scheduler) {
+    QueuedLockHolderTask scheduleOn(Scheduler scheduler) {
         schedulerSubmission.replace(scheduler.schedule(() -> runIfUnclaimed(spareSubmission)));
         warnIfTaskWaitsTooLong(scheduler);
         return this;
@@ -80,7 +80,7 @@ final class LockHolderTaskAwaitingThread implements Disposable {
      * Queues the task on {@code boundedElastic()}. If that scheduler rejects the task or does not start it promptly,
      * queues the task on the given pool of spare threads.
      */
-    LockHolderTaskAwaitingThread scheduleOnElasticOrSpare(SpareThreadPool spare) {
+    QueuedLockHolderTask scheduleOnElasticOrSpare(SpareThreadPool spare) {
         // Capture the caller's thread-locals and class loader now, because the fallback to a spare thread may be
         // started by the timer thread, which does not have them.
         Runnable inContext = SpareThreadPool.captureThreadContext(() -> runIfUnclaimed(schedulerSubmission));
@@ -109,7 +109,7 @@ final class LockHolderTaskAwaitingThread implements Disposable {
         if (!tryClaim(inOtherQueue)) {
             return;
         }
-        SchedulerBacklog waitedIn = backlog;
+        SchedulerBacklogMonitor waitedIn = backlog;
         if (waitedIn != null) {
             waitedIn.startedTasks.incrementAndGet();
         }
@@ -134,7 +134,7 @@ final class LockHolderTaskAwaitingThread implements Disposable {
 
     private void warnIfTaskWaitsTooLong(Scheduler scheduler) {
         if (!claimed.get()) {
-            SchedulerBacklog waitingIn = SchedulerBacklog.of(scheduler);
+            SchedulerBacklogMonitor waitingIn = SchedulerBacklogMonitor.of(scheduler);
             backlog = waitingIn;
             scheduleBacklogCheck(scheduler, waitingIn, 1, 1);
         }
@@ -145,7 +145,7 @@ final class LockHolderTaskAwaitingThread implements Disposable {
      * task has waited 5 seconds, which allows for a harmless burst. It warns sooner if the scheduler seems stuck, that
      * is, has started no lock holder's task for 1 second.
      */
-    private void scheduleBacklogCheck(Scheduler scheduler, SchedulerBacklog waitingIn, int checkNumber,
+    private void scheduleBacklogCheck(Scheduler scheduler, SchedulerBacklogMonitor waitingIn, int checkNumber,
             int checksSinceProgress) {
         int starts = waitingIn.startedTasks.get();
         scheduleCallbackIfStillWaiting(BACKLOG_CHECK_INTERVAL, () -> {
@@ -178,18 +178,18 @@ final class LockHolderTaskAwaitingThread implements Disposable {
      * Counts the lock holders' tasks that have started on one scheduler, which shows whether the scheduler's queue is
      * moving. Also logs a rate-limited warning when such a task waits too long for a thread.
      */
-    private static final class SchedulerBacklog {
+    private static final class SchedulerBacklogMonitor {
 
         private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
-        private static final Map<Scheduler, SchedulerBacklog> BY_SCHEDULER = new WeakHashMap<>();
+        private static final Map<Scheduler, SchedulerBacklogMonitor> BY_SCHEDULER = new WeakHashMap<>();
 
         private final AtomicInteger startedTasks = new AtomicInteger();
         private final PerSubjectThrottle warningRateLimit =
                 new PerSubjectThrottle(TimeSource.SYSTEM, Duration.ofSeconds(10), 1);
 
-        static SchedulerBacklog of(Scheduler scheduler) {
+        static SchedulerBacklogMonitor of(Scheduler scheduler) {
             synchronized (BY_SCHEDULER) {
-                return BY_SCHEDULER.computeIfAbsent(scheduler, absent -> new SchedulerBacklog());
+                return BY_SCHEDULER.computeIfAbsent(scheduler, absent -> new SchedulerBacklogMonitor());
             }
         }
 

@@ -22,18 +22,18 @@ import reactor.util.context.Context;
  * <p>If the {@code Mono} fails, completes empty or is cancelled, this class releases the locks. Otherwise it emits them
  * as one {@link UsingWhenLockLossGuard}, which {@link GuardedWorkOperator} releases after the application's work.
  */
-public final class UsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
+public final class LeakProofUsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
 
     private final Mono<? extends RedisLock> acquisition;
 
-    private UsingWhenAcquisition(Mono<? extends RedisLock> acquisition) {
+    private LeakProofUsingWhenAcquisition(Mono<? extends RedisLock> acquisition) {
         this.acquisition = Objects.requireNonNull(acquisition, "acquisition");
     }
 
     public static <T> GuardedWorkOperator<?, T> createWorkOperator(Mono<? extends RedisLock> acquisition,
             Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
         Objects.requireNonNull(work, "work");
-        return new GuardedWorkOperator<UsingWhenLockLossGuard, T>(new UsingWhenAcquisition(acquisition),
+        return new GuardedWorkOperator<UsingWhenLockLossGuard, T>(new LeakProofUsingWhenAcquisition(acquisition),
                 guard -> guard, false, guard -> work.apply(guard.handle()));
     }
 
@@ -65,7 +65,8 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
 
         AcquisitionSubscriber(CoreSubscriber<? super UsingWhenLockLossGuard> actual) {
             this.actual = actual;
-            this.locksToRelease = new UsingWhenLocksToRelease(actual.currentContext(), this::abortAcquisition);
+            this.locksToRelease = new UsingWhenLocksToRelease(actual.currentContext(),
+                    this::abortAcquisitionThenSignal);
             this.context = locksToRelease.addToContext(actual.currentContext());
         }
 
@@ -114,10 +115,10 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
 
         @Override
         public void cancel() {
-            abortAcquisition(Mono.never());
+            abortAcquisitionThenSignal(Mono.never());
         }
 
-        private void abortAcquisition(Mono<?> outcome) {
+        private void abortAcquisitionThenSignal(Mono<?> outcome) {
             if (tryClaimOutcome()) {
                 try {
                     super.cancel();
