@@ -39,8 +39,8 @@ import org.springframework.asm.Type;
  * its entry point, so the report names code that the user wrote.
  *
  * <p>A call is not reported if the entry point's own {@code @Locked} already protects it. For that, the entry point
- * must lock all the keys of the called method. Its lock must also be exclusive, or of the same kind as the called
- * method's (two read locks, for example).
+ * must lock all the keys of the called method. Its lock must also be exclusive, or have the same {@code readLock} and
+ * {@code permits} as the called method's lock.
  */
 final class SelfInvocationFinder {
 

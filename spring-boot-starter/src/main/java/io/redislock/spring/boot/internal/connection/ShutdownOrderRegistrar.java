@@ -112,9 +112,9 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
     }
 
     /**
-     * Returns whether the given bean uses locks only indirectly, and can safely be stopped while code under a lock is
-     * still finishing. An example is a message listener that calls a {@code @Locked} service, and that no other bean
-     * calls. The result is true only if both of these conditions hold:
+     * Returns whether the given bean may take locks through other beans, and can safely be stopped while code under a
+     * lock is still finishing. An example is a message listener that calls a {@code @Locked} service, and that no other
+     * bean calls. The result is true only if both of these conditions hold:
      * <ul>
      * <li>The given bean depends, directly or indirectly, on the {@code ReactiveRedisLocks} bean or on a bean with
      *     {@code @Locked} methods.
@@ -143,12 +143,13 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
      * same lifecycle phase. Code that is finishing under a lock may still need the factory's {@code WebClient}
      * connections.
      *
-     * <p>To get this order, Spring stops {@code ReactiveRedisLocks} earlier than it otherwise would, and possibly ahead
-     * of other beans too. For example, the order "factory, message listener, locks" becomes "locks, factory, message
-     * listener". The listener could then no longer take a lock while it stops.
+     * <p>To get this order, Spring may have to stop {@code ReactiveRedisLocks} earlier, and thus ahead of other beans
+     * too. For example, the order "factory, message listener, locks" becomes "locks, factory, message listener". The
+     * listener could then no longer take a lock while it stops.
      *
      * @return the beans that, like the listener, used to stop before {@code ReactiveRedisLocks} and would now stop
-     *     after it. The caller must move these beans ahead of {@code ReactiveRedisLocks} again.
+     *     after it. The caller must move these beans ahead of {@code ReactiveRedisLocks} again. The list leaves out
+     *     the beans that the locks depend on, such as the factory.
      */
     private List<String> orderLocksBeforeHttpResources(BeanDependencyGraph graph) {
         List<String> overtaken = new ArrayList<>(findBeansStoppedBeforeLocks(graph));

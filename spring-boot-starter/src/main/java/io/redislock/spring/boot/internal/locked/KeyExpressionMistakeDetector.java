@@ -175,12 +175,11 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
      * {@link KotlinValueClassKeyInspector} explains why such a key is a mistake.
      */
     List<Field> findBoxedValueClassFields(List<String> keys) {
-        // The code below searches the values that the key expression has used. It looks for an instance of a Kotlin
-        // value class that appears in a lock key as "AccountId(v=7)" instead of "7". To save work, skip that search
-        // unless there is one of these signs of such an instance:
+        // The code below searches the values that the key expression has used. To save work, skip that search unless
+        // there is one of these signs that a lock key contains a Kotlin value class:
         // - SpEL has converted a value class to text while it built a key.
-        // - A key contains a parenthesis. This is the only sign if the key expression calls toString() itself, because
-        //   SpEL then converts nothing.
+        // - A key contains a parenthesis, as in "AccountId(v=7)". This is the only sign if the key expression calls
+        //   toString() itself, because SpEL then converts nothing.
         if (!KotlinValueClassKeyInspector.anyKeyResemblesValueClass(keys)
                 && !anyConvertedTypeMatches(KotlinValueClassKeyInspector::isValueClass)) {
             return List.of();

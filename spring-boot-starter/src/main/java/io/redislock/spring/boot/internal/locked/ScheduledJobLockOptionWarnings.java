@@ -43,8 +43,8 @@ final class ScheduledJobLockOptionWarnings {
      * Warns if a scheduled job should run only once per trigger, but other application instances wait for its lock and
      * then run it again. This method assumes that the job should run only once in two cases:
      * <ul>
-     * <li>The lock has the option {@code atLeast} or {@code holdAfter}. These options keep the lock held after the job
-     *     has ended, which serves to keep other instances from repeating the run.
+     * <li>The lock has the option {@code atLeast} or {@code holdAfter}. These options can keep the lock held after the
+     *     job has ended, so that other instances do not repeat the run.
      * <li>The job has a cron expression, and its lock is not a read lock.
      * </ul>
      * Other jobs get no warning, because a job that polls for work may well be meant to run on one instance after

@@ -193,8 +193,8 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
      * </ul>
      *
      * <p>The result matters when an operator revokes the lock, which cancels the method. If the result is true, the
-     * library deletes the lock's key after the transaction has ended. Otherwise it leaves the key to expire, because
-     * deleting the key could let the next holder start before a late write takes effect.
+     * library deletes the lock's key after the transaction has ended. Otherwise it normally leaves the key to expire,
+     * because the next holder could start while code under the lock is still running or writing.
      */
     @Override
     public boolean wasToldToStop() {
@@ -315,10 +315,10 @@ final class GuardedTransaction implements ActivityAwaitedAfterCancel {
     }
 
     /**
-     * Handles the end of a transactional method for which Spring has started a new transaction. Spring waits for the
-     * returned {@code Mono} before it commits or rolls back. If the method was cancelled, the {@code Mono} fails, so
-     * that Spring rolls back. Otherwise the {@code Mono} is empty, and the method's own result decides between commit
-     * and rollback.
+     * Handles the end of a transactional method that has not joined its caller's transaction. Normally Spring has
+     * begun a new transaction for the method, and waits for the returned {@code Mono} before it commits or rolls back.
+     * If the method was cancelled, the {@code Mono} fails, so that Spring rolls back. Otherwise the {@code Mono} is
+     * empty, and the method's own result decides between commit and rollback.
      */
     private Mono<Object> watchCompletionOrFailIfCancelled(ContextView context, boolean actual) {
         phase = Phase.UNCANCELLABLE;
