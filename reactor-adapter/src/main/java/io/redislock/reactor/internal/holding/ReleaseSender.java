@@ -196,8 +196,8 @@ public final class ReleaseSender {
 
     private void logGivenUp(String key) {
         if (shutdown.isTerminated()) {
-            // The library has shut down. It reports all unfinished releases together in a single warning, so log this
-            // individual release only at debug level.
+            // The library has shut down. It reports all unfinished background releases in a single warning, so log this
+            // one only at debug level.
             LOG.debug("Closing leaves the lock {} to its expiry", WireText.shown(key));
         } else {
             unfinishedBackgroundReleases.decrementAndGet();

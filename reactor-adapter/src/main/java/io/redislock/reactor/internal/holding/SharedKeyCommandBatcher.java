@@ -54,8 +54,8 @@ import reactor.util.context.Context;
  * a minimum time has passed, and {@code holdAfter} for a fixed time after the release. The release then sets the
  * lease's expiry instead of deleting the lease. A pending renewal that ran afterward would extend that expiry, and keep
  * the lock taken for too long. So the release must cancel the renewal, but the {@link LockStore} cannot cancel one
- * command of a batch. Renewals are therefore sent on their own if the lock has {@code holdAfter}, or until its
- * {@code holdAtLeast} time has passed.
+ * command of a batch. Renewals are therefore sent on their own as long as a release would keep the lease. A release
+ * also keeps the lease after {@code revoke}, while the holder's work may still be running.
  */
 final class SharedKeyCommandBatcher {
 

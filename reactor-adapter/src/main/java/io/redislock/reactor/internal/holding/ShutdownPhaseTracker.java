@@ -85,9 +85,8 @@ public final class ShutdownPhaseTracker {
      * @param term signals the end of the leadership
      */
     public <T> Mono<T> failAfterLeaderTerm(WorkScope term, Throwable error) {
-        // This shutdown has rejected a lock call by an elected leader, and the call's error is held back until the
-        // leadership ends. But the leadership may belong to a second ReactiveRedisLocks, which stays open. The call
-        // could then hang forever, so also emit the error when this shutdown finishes.
+        // The leader may have been elected through a second ReactiveRedisLocks, which stays open. The leadership may
+        // then never end, so also emit the error when this shutdown finishes.
         return new MonoLosslessPublishOn<>(term.whenLockEnded().or(termination.asMono()),
                 time.applicationCodeExecutor())
                 .then(Mono.error(error));

@@ -64,10 +64,9 @@ final class SentinelEpochRanking {
         // The fastest Sentinel may have missed a failover, so collect more replies before sorting. Wait until a
         // majority has replied, and then give the rest a short grace period.
         Mono<RedisURI> majority = Flux.merge(replies).skip(replies.size() / 2).next();
-        // This method normally waits until a majority of the Sentinels has replied. If most Sentinels hang, that would
-        // delay connecting until their queries time out. So also accept a reply from the first Sentinel in the URI's
-        // list in place of a majority. If the query to that Sentinel fails, the next Sentinel in the list counts as the
-        // first.
+        // If most Sentinels hang, waiting for a majority would delay connecting until their queries time out. So also
+        // start the grace period when the first Sentinel in the URI's list has replied. If the query to that Sentinel
+        // fails, the next one in the list takes its place.
         Mono<RedisURI> firstListed = Flux.concat(replies).next();
         return Mono.firstWithSignal(majority, firstListed)
                 .then(MultiServerReplyCollector.collectWithGracePeriod(replies, GRACE_PERIOD,
