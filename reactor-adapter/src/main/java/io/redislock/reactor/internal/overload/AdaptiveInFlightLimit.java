@@ -12,9 +12,8 @@ final class AdaptiveInFlightLimit {
 
     static final int INITIAL_LIMIT = 512;
     /**
-     * The lowest value to which the limit on unanswered commands may shrink. Redis serves its clients in rotation, and
-     * reads up to 16 KB from each, which is about this many commands. With a lower limit, this process would fill only
-     * part of each read, and would get a smaller share of a busy server.
+     * The lowest value to which the limit on unanswered commands may shrink. This many commands take about 16 KB, which
+     * is what Redis reads from one client before it serves other clients.
      */
     static final int MIN_LIMIT = 64;
     static final int MAX_LIMIT = 16_384;
@@ -89,8 +88,8 @@ final class AdaptiveInFlightLimit {
         // Estimate the network's round trip, normally as the lowest latency seen so far.
         // If the network becomes slower, that estimate is too low. Replies then look late, as if Redis were overloaded,
         // and the limit on unanswered commands shrinks to its minimum. To let the limit recover, replace the estimate
-        // with a latency that was measured at that minimum. So few commands hardly queue in Redis, so their latency is
-        // almost all network time.
+        // with a latency that was measured at that minimum. Commands hardly queue in Redis at that minimum, so their
+        // latency is almost all network time.
         roundTripNanos = tookLastSlot && limit <= MIN_LIMIT ? latencyNanos : Math.min(roundTripNanos, latencyNanos);
         if (tookLastSlot) {
             previousLatencyNanos = latestLatencyNanos;

@@ -126,8 +126,8 @@ public abstract class QueuedCommand extends Deadline {
                 && !store.isStranded()) {
             // The command has timed out, but Redis may still reply. store.over() completes when that reply arrives or
             // the Redis client gives up on it. The time since sending is then recorded as the server's latency.
-            // If store.over() has already completed, no reply is outstanding, so there is no latency to record. This
-            // happens under Redlock when most servers are disconnected and never received the command.
+            // If store.over() has already completed, its completion does not time a reply, so record no latency. This
+            // happens, for example, under Redlock when most servers are disconnected and never received the command.
             AtomicBoolean later = new AtomicBoolean();
             store.over().subscribe(null, null, () -> releaseInFlightSlot(later.get()));
             later.set(true);

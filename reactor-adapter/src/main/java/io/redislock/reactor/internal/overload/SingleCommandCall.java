@@ -9,8 +9,8 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 /**
- * An API call that needs just one Redis command and no automatic renewal afterwards. Examples are {@code query}, which
- * reads a lock's value, and {@code take}, which sets a lock's key with a fixed expiry.
+ * An API call that has one main Redis command and needs no automatic renewal afterwards. Examples are {@code query},
+ * which reads a lock's value, and {@code take}, which sets a lock's key with a fixed expiry.
  *
  * <p>This class protects against overload. It refuses the call if the process has too many unfinished calls. It queues
  * the command in the {@link InFlightLimiter} if Redis has too many unanswered commands.
@@ -38,8 +38,9 @@ public final class SingleCommandCall<T> extends QueuedCommand {
      *
      * <p>Subscribe only once. To abandon the call, use {@link #withdrawIfQueued}; never cancel the subscription.
      *
-     * @param afterReply appends further steps to the command's {@code Mono}, and also receives the command's timeout.
-     *     The API call counts as unfinished until these steps end, but its command stops counting when Redis replies.
+     * @param afterReply appends further steps to the command's {@code Mono}. It also receives the part of the timeout
+     *     that is left when the command is sent. The API call counts as unfinished until these steps end, but its
+     *     command counts as answered as soon as Redis replies.
      */
     public Mono<T> admitAndSend(AdmissionControl admission, LockKey key, AdmissionControl.CallOrigin origin,
             BiFunction<Mono<T>, Duration, Mono<T>> afterReply) {

@@ -166,9 +166,9 @@ public final class CrossProcessContentionState {
         if (pauseSchedule != null) {
             pauseSchedule.onAcquired(now, !timeSliceStarted);
         }
-        // A process may reacquire the lock without queueing for 20 ms, its time slice. Start a new slice only if this
-        // process has queued for the lock, or had no slice running when it tried to acquire it. If every acquisition
-        // restarted the slice, a busy process could keep other processes waiting forever.
+        // Start a new time slice (20 ms without queueing) only if this process has queued for the lock, or had no slice
+        // running when it tried to acquire the lock. If every acquisition restarted the slice, a busy process could
+        // keep the lock far longer than 20 ms while other processes wait.
         if (queued || !isWithinTimeSlice(attemptNanos)) {
             sliceStartOrIdleNanos = now;
         }

@@ -19,8 +19,8 @@ final class LiveHeapForecast {
      * survival rate is the share of newly allocated bytes that survive a GC cycle.
      *
      * <p>After each cycle, the old estimate is averaged with the rate that the cycle measured. The old estimate counts
-     * as if it had been measured on this fraction of the maximum heap. So with 0.125, a cycle that examined an eighth
-     * of the heap counts as much as the old estimate.
+     * as if it had been measured on this fraction of the maximum heap. So with 0.125, a cycle counts as much as the
+     * old estimate if the newly allocated bytes that it examined fill an eighth of the heap.
      */
     private static final double PREVIOUS_RATE_WEIGHT = 0.125;
 
