@@ -13,6 +13,8 @@ import java.util.WeakHashMap;
  * begun. Applications select the errors for such fallbacks with {@code RedisLockException.busy()} and
  * {@code RedisLockException.unavailable()}. These two predicates therefore never match a marked exception.
  *
+ * <p>The Spring Boot starter also reports the mark to HTTP clients, as {@code workBegun} in its error responses.
+ *
  * <p>A mark is permanent, and applies to every caller that receives the same exception object. That is safe: at worst,
  * a caller gets the error instead of running its fallback.
  */

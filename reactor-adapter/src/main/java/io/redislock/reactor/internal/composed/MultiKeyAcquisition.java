@@ -292,10 +292,9 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         @Override
         public void onWaitStarted() {
             updateIfStillCurrent(steps -> {
-                // A multi-key call has been told that this key is busy. To avoid a deadlock, the call now releases its
-                // keys that sort after this key. It requests them again when this key's lock arrives. But the "busy"
-                // report can be late, and come after the lock. In that case, release nothing, because the released keys
-                // would never be requested again.
+                // The report that this key is busy can be late, and come after the key's lock. In that case, do not
+                // release the keys that sort after this key. The lock's arrival is what makes the call request them
+                // again, so they would never be requested.
                 if (lock == null) {
                     releasePartsFrom(index + 1, steps);
                 }

@@ -217,8 +217,8 @@ public final class UsingWhenLocksToRelease {
         // usingWhen keeps every lock that the application's Mono acquires. Here that Mono has requested one of these
         // locks again, and so waits for itself. One such wait may be harmless, because a parallel branch of the Mono
         // may still release the lock. But if the Mono retries after every timeout, the key could stay locked forever.
-        // So if a new wait begins at least one lock expiry after the first wait, assume such a retry loop. Then make
-        // usingWhen release its locks and fail.
+        // So if a new wait begins at least one lock expiry after the first wait began, assume such a retry loop. Then
+        // make usingWhen release its locks and fail.
         if (isFirstBusy && blockingTime.compareTo(blocking.grant.options().expiry()) >= 0) {
             abortAcquisition.accept(Mono.error(() ->
                     new IllegalStateException("RedisLock.usingWhen has given up and released "

@@ -106,10 +106,9 @@ final class FlightCaller<T> {
      */
     void finishWith(Mono<T> outcome) {
         waitResources.dispose();
-        // Many callers of singleFlight can be waiting for the same result, which may arrive on an event loop. Always
-        // deliver it on another thread, or their subscribers would run back to back and could stall the loop. The
-        // library's usual time limit for subscribers on an event loop would not help, because it is not checked again
-        // for each of these callers.
+        // The shared result may arrive on an event loop. If it were delivered there, the subscribers of all waiting
+        // callers would run back to back and could stall the loop. The library's usual time limit for subscribers on an
+        // event loop would not help, because it is not checked again for each of these callers.
         flightRegistry.signals.deliverOnOtherThread(() -> sink.success(outcome));
     }
 }

@@ -27,8 +27,8 @@ import reactor.core.scheduler.Scheduler;
  *
  * <p>Closing the {@code ReactiveRedisLocks} waits for the calls that were passed to the pool.
  *
- * <p>The application may also configure a scheduler for its results. The thread chosen above then passes each result on
- * to that scheduler, which calls the subscriber.
+ * <p>The application may also configure a scheduler for its results. The thread chosen above then normally passes each
+ * result on to that scheduler, which calls the subscriber.
  *
  * @param scheduler the application's scheduler for results, or {@code null} if none is configured
  * @param listener one listener that notifies all of the application's listeners and never throws. It may be slow, so

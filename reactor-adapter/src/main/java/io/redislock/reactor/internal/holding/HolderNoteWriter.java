@@ -56,9 +56,8 @@ public final class HolderNoteWriter {
      * exists already, it is written again only if it would expire before the lease does.
      */
     void writeOrRefresh(HeldLeaseState held) {
-        // A note is an extra Redis key that tells operators who holds a lock. This writer limits the total number of
-        // its notes, so ordinary locks could leave no room for the note of an elected leader (whileLeader). So apply
-        // twice the limit if only a leader uses this lock.
+        // The number of holder notes is limited, and ordinary locks could leave no room for the note of an elected
+        // leader (whileLeader). So apply twice the limit if only a leader uses this lock.
         StoredNote note = getOrCreateNote(held, held.holders().isHeldOnlyForLeadership() ? 2 * MAX_NOTES : MAX_NOTES);
         if (note == null) {
             return;

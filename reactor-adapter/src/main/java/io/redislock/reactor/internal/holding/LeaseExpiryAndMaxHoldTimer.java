@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  * once.
  *
  * <p>A call that locks several keys holds its first keys while it waits for the others. During that wait, the first
- * keys are <i>reserved</i>, which has two effects. This timer does not count the wait toward {@code maxHold}. And
+ * keys are <i>reserved</i>, which has two effects. The wait does not count toward the maximum or minimum hold time. And
  * {@code HeldLease} renews the keys even if the options turn renewal off, so that they do not expire during the wait.
  *
  * <p>This class also has two smaller jobs:

@@ -206,9 +206,9 @@ final class RecentReleasesForReplay {
         // On a rate-limited server, however, the usual limits apply. Checks run slowly there, so unchecked releases
         // would pile up. Once the checks returned to full speed, that backlog would use up the server's request quota.
         if (oldest.dueForCheck && !oldest.isObsolete(now) && !rateLimited.getAsBoolean()) {
-            // The library has yet to check whether a failover has undone this release. So keep the release until the
-            // list exceeds twice its usual size limit. Then drop it anyway, to make room for newer releases. If a
-            // failover did undo the dropped release, its key stays locked until it expires.
+            // Drop this unchecked release only if the list exceeds twice its usual size limit. That makes room for
+            // newer releases, which the next failover could undo. If a failover did undo the dropped release, its key
+            // stays locked until it expires.
             return bytes > MAX_BYTES_WHILE_DUE;
         }
         return bytes > MAX_BYTES || position - oldest.position > RETENTION_NANOS;
@@ -310,8 +310,8 @@ final class RecentReleasesForReplay {
      *
      * @param round the batch of keys that included this key
      * @param releases the key's releases that were checked
-     * @param onPrimary true if the primary answered the read. False if a read-only replica answered, which does not
-     *     prove that the lock is gone from the primary.
+     * @param onPrimary whether the check was conclusive. False if a read-only replica answered and listed none of the
+     *     released locks, because the primary may still have one.
      */
     synchronized void onReleasesChecked(KeyBatchToCheck round, List<Entry> releases, boolean onPrimary) {
         long endOfWindow = clock.nanoTime() + RETENTION_NANOS;

@@ -138,8 +138,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
 
     /**
      * Returns whether {@code whileLeader} acquired this lease, and no other kind of call currently shares it through
-     * reentrancy. A graceful shutdown does not wait for such a lease to be released, because an elected leader normally
-     * keeps running until it is cancelled.
+     * reentrancy. The first phase of a shutdown, which lets running work finish, does not wait for such a lease. An
+     * elected leader normally keeps running until it is cancelled.
      */
     boolean isHeldOnlyForLeadership() {
         return firstHolder.isLeaderTerm() && !hasOpenHolderMatching(holder -> !holder.isLeaderTerm());
@@ -279,8 +279,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         }
 
         /**
-         * Makes a graceful shutdown wait for {@code release}, if this lock was acquired inside the work of
-         * {@code whileLeader}. The wait ends at the configured {@code drainTimeout} at the latest.
+         * Makes a graceful shutdown wait for {@code release} before it cancels the work of {@code whileLeader}, if that
+         * work acquired this lock. The wait ends at the configured {@code drainTimeout} at the latest.
          *
          * <p>A {@code withLock} inside the leader's work emits its result only after releasing its lock. Without the
          * wait, the shutdown could cancel the leader's work during that release, and the finished result would be lost.

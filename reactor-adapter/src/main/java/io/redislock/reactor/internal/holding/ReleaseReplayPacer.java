@@ -103,7 +103,7 @@ final class ReleaseReplayPacer {
         roundFailed = true;
         // An error reply that the library does not recognize may mean that the server has a rate limit. Detect such a
         // reply through outcomeUnknown(), which is true for unrecognized errors. Exclude timeouts, because
-        // outcomeUnknown() can be true for them too.
+        // outcomeUnknown() can be true for them too. A lost connection can also pass this test.
         unfamiliarError |= failure instanceof StoreFailure reply && !reply.isTimeout() && reply.outcomeUnknown();
     }
 
