@@ -218,11 +218,9 @@ final class CrossProcessFairness {
         // Tolerate it for a while if other processes get the lock out of turn, because they need time to discover the
         // queue.
         if (lostRaces >= MAX_LOST_RACES && now - losingSinceNanos > CrossProcessContentionState.RETENTION_NANOS) {
-            // This process is first in the queue, but keeps finding the key busy after the key has changed. Another
-            // process probably believes that it is first too, and keeps winning. That process rejoins at the back of
-            // the queue after each win, so add a second entry there to make it wait behind this process.
-            // Keep the original place too, because this may be a false alarm: the key also changes when its holder
-            // merely renews the lock.
+            // Other processes seem to keep overtaking this process, so add a second entry at the back of the queue to
+            // make them wait. Keep the original place too, because this may be a false alarm: a holder that renews its
+            // lock looks just like a new holder.
             replaceOrRemoveExtraNode(joinQueue(first));
         }
     }

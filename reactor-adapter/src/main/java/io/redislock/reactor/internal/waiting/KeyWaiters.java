@@ -26,6 +26,7 @@ import java.time.Duration;
  * <li>After "busy", the waiter gives up if it has no time or retries left. Otherwise it sleeps until its retry delay or
  *     its wait limit ends. The waiter is then due again, and step 2 repeats.
  * </ol>
+ * A sleeping waiter can also get the lock earlier, for example when the holder releases it.
  *
  * <p>A waiter should not hear "busy" about a key that it could have had. So this class normally reports "busy" only in
  * these cases:
@@ -228,7 +229,8 @@ final class KeyWaiters {
      * <ul>
      * <li>The call has no waiting time or retries left.
      * <li>Both that call and the first call in line want a read lock or a permit.
-     * <li>Neither the last attempt nor the holders in this process show that the key is busy for the first call.
+     * <li>The key may be free for the first call: the holders in this process leave room for it, and this process is
+     *     not relying on an earlier "busy" reply.
      * </ul>
      *
      * @param behind the call that may have to give up
@@ -458,7 +460,8 @@ final class KeyWaiters {
      * the command may have acquired it. Any later reply to the command is ignored.
      *
      * <p>Call this method only after the Redis client has finished with the command, for example by failing it. A
-     * release that is sent earlier could reach Redis before the command, and the key would stay locked.
+     * release that is sent earlier could reach Redis before the command, and the key would stay locked until it
+     * expires.
      */
     void endAndReleaseTimedOutAttempt(Attempt attempt, long now) {
         if (attempt == attemptTracker.currentAttempt()) {

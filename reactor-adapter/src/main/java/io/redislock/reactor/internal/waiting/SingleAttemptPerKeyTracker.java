@@ -47,7 +47,8 @@ final class SingleAttemptPerKeyTracker {
     private @Nullable Attempt attempt;
     /**
      * The moment at which this process began to wait for Redis to reply to an attempt to acquire the key. A call's
-     * command timeout is measured from this moment, unless the call started later. Meaningless in the state IDLE.
+     * command timeout normally counts from this moment, or from the call's start if that is later. Meaningless in the
+     * state IDLE.
      */
     private long silentSinceNanos;
     /** The time of the next check for waiters that have timed out. No waiter's timeout ends earlier. */

@@ -117,8 +117,8 @@ public final class BlockingWorkThreadMarker {
      * result. This is normally {@code wanted}.
      *
      * <p>The lock call may come from a blocking function that holds another lock and occupies a thread of
-     * {@code wanted}. A task queued behind that function would never run, because the function waits for the task. In
-     * that case, this method returns one of the library's own thread pools.
+     * {@code wanted}. This method then returns one of the library's own thread pools. Otherwise the task could be
+     * queued behind the function that waits for it, and deadlock.
      *
      * @param level selects which of the library's thread pools is used; see {@link #chooseNestingLevel}
      * @param call the Reactor context of the lock call
@@ -131,8 +131,8 @@ public final class BlockingWorkThreadMarker {
 
     /**
      * Returns the number that selects one of the library's own thread pools for a call such as
-     * {@code withLockCallable}. The call's callback or result delivery uses that pool if the usual scheduler is busy or
-     * could deadlock.
+     * {@code withLockCallable}. The call's callback or result delivery uses that pool if the usual scheduler could
+     * deadlock. The callback also uses that pool if the default scheduler, {@code boundedElastic()}, is busy.
      *
      * <p>The number is normally zero. A call made inside blocking callbacks that hold other locks gets a positive
      * number that none of those callbacks uses. If they all used one pool, the outer callbacks could occupy every

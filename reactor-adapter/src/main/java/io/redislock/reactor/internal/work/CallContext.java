@@ -38,8 +38,8 @@ import reactor.util.context.ContextView;
  *     a {@code singleFlight}. It reveals a nested call for the same key, which would wait for itself.
  * <li>{@link ExpectedLockDeletionMarker} is set by the Spring Boot starter for the lock under which it loads a cache
  *     entry. Evicting the entry deletes that lock's Redis key on purpose, so the library reports a normal release
- *     instead of a lost lock. Such a lock also never passes directly to the next waiting call. That call would take
- *     over the same Redis key, which an eviction may already have deleted.
+ *     instead of a lost lock. Such a lock also never passes directly to the next waiting call. An eviction aimed at the
+ *     previous holder could still be on its way to Redis, and would then delete the new holder's lock.
  * <li>{@code TimeUntilFreeAfterRevoke} is set by the Actuator endpoint when it revokes a lock. The {@code revoke} call
  *     stores in it how long the key will take to become free.
  * <li>Micrometer's observation of the held lock is set by {@code ObservedLock} for the work, through the method
@@ -138,8 +138,8 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
      * Whether the call comes from code that is already running under a lock, such as inside a {@code withLock}.
      * Shutdown still accepts such calls, so that the code can finish.
      *
-     * <p>An elected leader holds a lock too, but shutdown does not wait for a leader to finish. So a leader's lock
-     * counts only if the call comes from blocking code.
+     * <p>An elected leader holds a lock too, but shutdown does not wait for a leader to finish. So the lock of a
+     * leader election does not count.
      *
      * <p>Call this on the caller's thread, because blocking code is recognized by a thread-local.
      */

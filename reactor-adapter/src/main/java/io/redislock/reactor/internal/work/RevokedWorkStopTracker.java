@@ -77,10 +77,9 @@ public abstract class RevokedWorkStopTracker {
      * cancel, so its end is the end of the whole pipeline.
      */
     public boolean wasStoppedByRevocation() {
-        // When the lock was revoked, this object noted the blocking functions, coroutines and transactions that were
-        // running under it. Unlike ordinary publishers, these report their end even after a cancel. But the cancel
-        // comes slightly later, and by then they may have finished and an ordinary publisher may be running. So check
-        // that the cancel really reached one of them.
+        // The blocking functions, coroutines and transactions that were running at the revocation may have finished
+        // before the cancel arrived. The pipeline may then have started a publisher whose end the library cannot see.
+        // So check that the cancel really reached one of them.
         List<ActivityAwaitedAfterCancel> revoked = activitiesAtRevocation;
         return revoked != null && revoked.stream().anyMatch(ActivityAwaitedAfterCancel::wasToldToStop);
     }

@@ -54,8 +54,8 @@ import reactor.util.context.ContextView;
  *     {@link #exitAndReleaseIfLast}.
  * </ol>
  *
- * <p><b>Nesting.</b> If the work requests another lock, that call gets an inner scope with its own count. The outer
- * scope does not count the inner work automatically, so the inner scope has to report it. Calling
+ * <p><b>Nesting.</b> If the work requests another lock, that call gets an inner scope with its own count. By default,
+ * the outer scope does not count the inner work, so the outer lock may be released while that work still runs. Calling
  * {@link #deferReleaseOfEnclosingLocks} on the inner scope raises the outer count until the inner count reaches zero.
  * Calling {@code deferRelease} on the inner scope does the same, and also raises the inner count.
  *

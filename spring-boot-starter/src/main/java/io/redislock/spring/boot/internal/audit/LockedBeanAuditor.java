@@ -36,9 +36,10 @@ import org.springframework.core.Ordered;
  * A post-processor that fails the creation of a bean that would run a {@link Locked} method without its lock. Cases
  * that may be intentional only log a warning; see {@link LockedBeanWarnings}.
  *
- * <p>A proxy with a lazy or pooled target source creates its target objects separately. This post-processor would see
- * such a target without the proxy, and would wrongly reject the target as unlocked. The class therefore implements the
- * marker {@link AopInfrastructureBean}: Spring skips post-processors with that marker when it creates those targets.
+ * <p>With a lazy or pooled {@code TargetSourceCreator}, Spring creates a proxy's target objects separately. This
+ * post-processor would see such a target without the proxy, and would wrongly reject the target as unlocked. The class
+ * therefore implements the marker {@link AopInfrastructureBean}: Spring skips post-processors with that marker when it
+ * creates those targets.
  */
 public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostProcessor, SmartInitializingSingleton,
         ApplicationListener<ContextRefreshedEvent>, AopInfrastructureBean, Ordered {
