@@ -67,7 +67,7 @@ final class LiveHeapForecast {
      */
     long estimateLiveBytes(long used, long backlog) {
         double live = Math.min(used, survived + survivalRate * (used - survived));
-        return (long) Math.min(live, upperBoundOnLiveBytes(used, backlog));
+        return (long) Math.min(live, capOnEstimatedLiveBytes(used, backlog));
     }
 
     /**
@@ -75,7 +75,7 @@ final class LiveHeapForecast {
      * heap look full. The limit is normally the heap's usage after the last GC cycle, including any garbage that
      * remained.
      */
-    private double upperBoundOnLiveBytes(long used, long backlog) {
+    private double capOnEstimatedLiveBytes(long used, long backlog) {
         if (backlogAtLastCycle == 0) {
             return 0;
         }
