@@ -278,10 +278,9 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         public void attachEngine(EngineClockAndStatus engine) {
             servedByEngine = true;
             budget.startClock(engine.time());
-            // Only the library's own ReactiveRedisLocks calls this method, so from now on this multi-key call may
-            // request its keys in parallel. Parallel requests can deadlock with another call, unless this call learns
-            // that a key is busy and then gives up other keys. The library's implementation tells the call about each
-            // busy key. Another implementation, such as a test double, might not.
+            // Allow the keys to be requested in parallel. That is free of deadlocks only if every busy key is reported,
+            // so that other keys can be given up. A test double might not report busy keys. The library's own
+            // ReactiveRedisLocks always does, and is the only implementation that calls attachEngine.
             spareCallCapacity = engine.spareCallCapacity();
         }
 
@@ -292,9 +291,8 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         @Override
         public void onWaitStarted() {
             updateIfStillCurrent(steps -> {
-                // The report that this key is busy can be late, and come after the key's lock. In that case, do not
-                // release the keys that sort after this key. The lock's arrival is what makes the call request them
-                // again, so they would never be requested.
+                // Ignore a late "busy" report for a key that has already been acquired. Released keys are requested
+                // again when this key is acquired, so keys that were released now would never be requested again.
                 if (lock == null) {
                     releasePartsFrom(index + 1, steps);
                 }

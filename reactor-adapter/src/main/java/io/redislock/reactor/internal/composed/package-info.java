@@ -14,9 +14,9 @@
  *
  * <p><b>{@code RedisLock.usingWhen}.</b> This call takes the same steps as {@code withLock}, but with the user's
  * operators between the engine and the work. Because those operators can drop a lock, the engine reports each grant to
- * the call's {@code UsingWhenLocksToRelease}; read that class first. The {@code WorkSubscriber} sees one {@code LockProtectingWork}
- * in either case: a single handle for {@code withLock}, or a {@code UsingWhenLockLossGuard} with all the locks that
- * were granted.
+ * the call's {@code UsingWhenLocksToRelease}; read that class first. The {@code WorkSubscriber} sees one
+ * {@code LockProtectingWork} in either case: a single handle for {@code withLock}, or a {@code UsingWhenLockLossGuard}
+ * with all the locks that were granted.
  */
 @NullMarked
 package io.redislock.reactor.internal.composed;

@@ -57,8 +57,8 @@ final class ReleaseReplayPacer {
      */
     private boolean roundFailed;
     /**
-     * Whether Redis replied with an unrecognized error while the latest batch of released keys was being read. Such an
-     * error may mean that the server has a rate limit. Guarded by this object's monitor.
+     * Whether a read in the latest batch of released keys failed with an unrecognized error, which may mean that the
+     * server has a rate limit. A lost connection can count as such an error too. Guarded by this object's monitor.
      */
     private boolean unfamiliarError;
 

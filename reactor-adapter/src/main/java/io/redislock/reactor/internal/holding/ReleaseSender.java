@@ -214,7 +214,10 @@ public final class ReleaseSender {
         }
     }
 
-    /** The release of one key, which is retried until Redis confirms that it ran, or until the key has expired. */
+    /**
+     * The release of one key. It is retried until Redis confirms that it ran, the key has expired, or the
+     * {@code ReactiveRedisLocks} has finished closing.
+     */
     final class RetryingRelease extends ShutdownPhaseTracker.PendingOperation
             implements CoreSubscriber<Answer<OwnedReply>>, ReleaseRetryThrottle.ThrottledRelease {
 

@@ -1,6 +1,7 @@
 /**
  * The library's own threads, the logger that runs on one of them, and the choice of where the application's code runs.
- * Read {@code LibraryThreads} first, which lists the threads and serves all locks in the process.
+ * Read {@code LibraryThreads} first, which lists the threads and serves all locks in the process. The spare threads
+ * for blocking functions are in {@code SpareThreadPoolRegistry}, in the package {@code work}.
  *
  * <p><b>The engine</b> has no thread of its own. It runs on the thread that brings an event: a caller's thread, an
  * event loop or a timer. It reaches timers and threads only through {@code TimeSource}, and {@code ArchitectureTest}

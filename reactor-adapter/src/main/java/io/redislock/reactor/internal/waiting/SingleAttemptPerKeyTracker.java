@@ -51,7 +51,7 @@ final class SingleAttemptPerKeyTracker {
      * state IDLE.
      */
     private long silentSinceNanos;
-    /** The time of the next check for waiters that have timed out. No waiter's timeout ends earlier. */
+    /** The time of the next check for waiters that have timed out, normally the end of the earliest timeout. */
     private long nextTimeoutCheckNanos = Nanos.NEVER;
     private long repeatAtNanos;
     private long lastReplyNanos;

@@ -18,10 +18,10 @@ import reactor.util.context.Context;
  *
  * <p>Two thread-locals are restored:
  * <ul>
- * <li>The caller's trace ({@link CallerTracingContext}). Some tracing agents clear the thread's trace after the
- *     delivery, which would erase the trace of an application thread that is in the middle of its own request. So the
- *     trace is restored only where the thread is not expected to have one: on a connection's event loop, or on the
- *     scheduler that the application has configured for results.
+ * <li>The caller's trace ({@link CallerTracingContext}). It is restored only on a connection's event loop, or on the
+ *     scheduler that the application has configured for results. Any other thread may be in the middle of a request
+ *     with a trace of its own. Restoring would erase that trace, because some tracing agents leave the thread without
+ *     any trace afterwards.
  * <li>The {@link BlockingWorkThreadMarker}, which is set if the caller is itself blocking code that runs under a lock.
  *     The library uses this marker to recognize nested lock calls.
  * </ul>

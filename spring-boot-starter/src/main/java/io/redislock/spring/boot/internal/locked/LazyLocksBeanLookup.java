@@ -47,7 +47,7 @@ final class LazyLocksBeanLookup {
 
     /**
      * Creates the lookup. The constructor must run on the thread that starts the application, because it records the
-     * current thread as the only caller that may block to create the locks bean.
+     * current thread. Until startup has finished, only that thread may block to create the locks bean.
      */
     LazyLocksBeanLookup(Supplier<ReactiveRedisLocks> beanSupplier) {
         this.beanSupplier = beanSupplier;
