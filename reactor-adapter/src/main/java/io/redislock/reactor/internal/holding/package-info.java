@@ -51,6 +51,12 @@
  * ({@code ReentrantJoinAndDeadlockCheck}). {@link ReentrantHolders} lists the calls that use a lease, and the last of
  * them to end releases it.
  *
+ * <h2>Releases that a failover undoes</h2>
+ *
+ * <p>A promoted replica may not have received the latest releases. {@link RecentReleasesForReplay} therefore remembers
+ * them. After a reconnect, {@link FailoverReleaseReplay} reads their keys and repeats each release that was undone, at
+ * the pace that {@link ReleaseReplayPacer} allows.
+ *
  * <h2>Readers and permits</h2>
  *
  * <p>The readers or permits of a lock share one string key, which lists each holder's deadline and owner value
