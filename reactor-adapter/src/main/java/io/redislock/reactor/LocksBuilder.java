@@ -15,9 +15,9 @@ import io.redislock.internal.protocol.LockScript;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.inspection.DefaultInstanceName;
 import io.redislock.reactor.internal.lettuce.ApplicationRedisClientSource;
-import io.redislock.reactor.internal.lettuce.ClientSourceConnector;
 import io.redislock.reactor.internal.lettuce.EvictionPolicyCheck;
 import io.redislock.reactor.internal.lettuce.LettuceLockStore;
+import io.redislock.reactor.internal.lettuce.ReplaceableClientConnector;
 import io.redislock.reactor.internal.lettuce.TokenRedraw;
 import io.redislock.reactor.internal.lettuce.cluster.OwnClusterConnections;
 import io.redislock.reactor.internal.lettuce.connection.ConnectAttempt;
@@ -98,7 +98,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedis
     @Override
     public void useClientSource(ApplicationRedisClientSource source) {
         AbstractRedisClient first = Objects.requireNonNull(source.currentClient(), "the source has a client");
-        access = settings -> new ClientSourceConnector(first, source, (origin, own) ->
+        access = settings -> new ReplaceableClientConnector(first, source, (origin, own) ->
                 origin instanceof RedisClusterClient cluster
                         ? new OwnClusterConnections(cluster, () -> own, settings.keyPrefix)
                         : new OwnConnection(own, source.uris(), settings.keyPrefix + OwnConnection.UNUSED_KEY));

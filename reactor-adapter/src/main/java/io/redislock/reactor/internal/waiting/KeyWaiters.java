@@ -152,7 +152,7 @@ final class KeyWaiters {
             if (first == null) {
                 return renewalNanos;
             }
-            long attemptNanos = planAttemptAndQueueIfNeeded(first, now);
+            long attemptNanos = planAttemptAndJoinProcessQueueIfNeeded(first, now);
             // The next attempt is due now.
             if (attemptNanos <= now) {
                 startAttempt(first, now);
@@ -193,7 +193,7 @@ final class KeyWaiters {
      * turns, in the order of a queue in Redis. If this process has to wait for its turn, this method also adds it to
      * that queue.
      */
-    private long planAttemptAndQueueIfNeeded(Waiter first, long now) {
+    private long planAttemptAndJoinProcessQueueIfNeeded(Waiter first, long now) {
         if (attemptTracker.mustRepeatAttempt()) {
             return attemptTracker.repeatAtNanos();
         }

@@ -16,7 +16,7 @@
  *     {@link SentinelFailoverDisconnectPolicy} decides when to leave the primary, whose address
  *     {@link RemoteAddressTracker} records.
  * <li>A restarted Spring connection factory: {@link OptionsMirroringClient} is the base of the library's own clients.
- *     The rest is in the parent package: {@code ApplicationRedisClientSource}, {@code ClientSourceConnector},
+ *     The rest is in the parent package: {@code ApplicationRedisClientSource}, {@code ReplaceableClientConnector},
  *     {@code DedicatedEventLoopClient} and {@code ClientSwitchingConnections}.
  * </ul>
  */

@@ -29,7 +29,7 @@ import reactor.core.scheduler.Schedulers;
  *
  * <p>{@link ConnectAttempt} makes sure that every attempt to connect ends, even if Lettuce never reports an outcome.
  */
-public final class ClientSourceConnector extends OwnConnections {
+public final class ReplaceableClientConnector extends OwnConnections {
 
     private final ApplicationRedisClientSource source;
     private final BiFunction<AbstractRedisClient, RedisClient, OwnConnections> connectorFactory;
@@ -47,7 +47,7 @@ public final class ClientSourceConnector extends OwnConnections {
      *     the application's current client. The second is the client to connect with, which has the same settings but
      *     separate event loops.
      */
-    public ClientSourceConnector(AbstractRedisClient first, ApplicationRedisClientSource source,
+    public ReplaceableClientConnector(AbstractRedisClient first, ApplicationRedisClientSource source,
             BiFunction<AbstractRedisClient, RedisClient, OwnConnections> connectorFactory) {
         super(first);
         this.source = source;
