@@ -169,8 +169,8 @@ public final class UsingWhenLocksToRelease {
      * @return {@code rejection}, unchanged
      */
     public static <T> Mono<T> abortEnclosingAcquisitionsNow(ContextView jobContext, Mono<T> rejection) {
-        for (UsingWhenLocksToRelease each = findEnclosing(jobContext); each != null; each =
-                findEnclosing(each.outerContext)) {
+        for (UsingWhenLocksToRelease each = findEnclosing(jobContext); each != null;
+                each = findEnclosing(each.outerContext)) {
             each.abortAcquisition.accept(rejection);
         }
         return rejection;

@@ -135,8 +135,8 @@ final class SharedKeyCommandBatcher {
         Supplier<Mono<Answer<OwnedReply>>> unbatched = () -> store.prolong(key, value, expiry, fencing, timeout);
         return isBatched(key)
                 ? addToBatch(key, describeLeaseChangeForBatch(ReleaseOrExtensionKind.PROLONG, value, expiry),
-                        timeout, false,
-                unbatched) : unbatched.get();
+                        timeout, false, unbatched)
+                : unbatched.get();
     }
 
     private boolean isBatched(LockKey key) {

@@ -81,8 +81,7 @@ record LettuceQueueStore(Connections connections, String lockKey, @Nullable PubS
     @Override
     public Mono<?> compareAndSet(String key, String expected, @Nullable String value) {
         return sendRequest(StoreRequest.eval(COMPARE_AND_SET_SCRIPT, queueKeyInLockSlot(key), expected,
-                value == null ? ""
-                : value, KEY_LIFETIME_MILLIS));
+                value == null ? "" : value, KEY_LIFETIME_MILLIS));
     }
 
     /**

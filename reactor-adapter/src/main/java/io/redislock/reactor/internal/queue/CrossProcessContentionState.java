@@ -104,7 +104,7 @@ public final class CrossProcessContentionState {
     }
 
     /**
-     * Returns whether it is time to ask Redis if other processes are waiting in line for this lock. Normally a "busy"
+     * Returns whether it is time to check if other processes are waiting in line for this lock. Normally a "busy"
      * reply reveals that others want the lock, but a process that always gets the lock never sees such a reply.
      */
     public boolean isQueueProbeDue(SharingMode wanted, long now) {

@@ -171,7 +171,7 @@ final class KeyWaiters {
                 continue;
             }
             // The first waiter has not got the key yet, and the other waiters must not overtake it. So those whose
-            // retry is due are told "busy", normally without asking Redis.
+            // retry is due are told "busy", normally without a command to Redis.
             for (Waiter behind; (behind = waiters.awaitingBehindFirst(Nanos.NEVER)) != null;) {
                 // This process may be holding back its attempt to let other processes go first. Meanwhile a call
                 // further back in this process's own line may run out of time, although a read lock or permit is free
@@ -361,7 +361,7 @@ final class KeyWaiters {
                     && switch (capacity) {
                 case AVAILABLE, UNKNOWN -> false;
                 // Redis replied "busy", but that reply can be outdated, for example if the command was sent before this
-                // waiter arrived. In that case ask Redis again, provided that the waiter has time left.
+                // waiter arrived. In that case try again, provided that the waiter has time left.
                 case NONE -> pacer.isBusyReplyValidFor(first) || !first.hasTimeToAskAgain(now);
                 case HOLDER_EXPIRED -> !first.hasTimeToAskAgain(now);
             };

@@ -16,7 +16,7 @@ import reactor.core.publisher.Mono;
 /**
  * Keeps trying to open a new connection to Redis, at random intervals, while the existing one is stuck. A connection is
  * stuck if it is waiting for replies, and either its server is silent or its event loop is blocked. The same attempts
- * are made when there is no open connection, or when the server refuses writes.
+ * are made when there is no open connection, or when the server rejects writes.
  *
  * <p>An attempt to connect may hang, and so may Lettuce's own reconnect. The next attempt therefore starts without
  * waiting for either to end.
@@ -87,7 +87,7 @@ final class StuckConnectionReconnector {
      * @param connectAttempt makes one attempt to open a new connection. On success, it must itself tell this object to
      *     stop further attempts.
      * @param awaitsReplies tells whether the connection in use has commands that are still unanswered
-     * @param connected tells whether the connection in use is still open, and its server has not refused writes
+     * @param connected tells whether the connection in use is still open, and its server has not rejected writes
      */
     StuckConnectionReconnector(Mono<?> connectAttempt, BooleanSupplier awaitsReplies, BooleanSupplier connected,
             TimeSource time) {

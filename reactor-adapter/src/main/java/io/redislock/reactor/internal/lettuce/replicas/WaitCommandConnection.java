@@ -148,8 +148,8 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
         Mono<String> info = addCommand(batch, CommandType.INFO, ReplyType.STATUS, newCommandArgs().addValues(sections))
                 .onErrorMap(RedisCommandExecutionException.class, error -> mapErrorReply("INFO", error));
         return acknowledged.flatMap(count -> info
-                .map(reply -> replicaCounter.countRequiredReplicasFromInfo(reply, count < requested ? waitTimeout
-                        : Duration.ZERO))
+                .map(reply -> replicaCounter.countRequiredReplicasFromInfo(reply,
+                        count < requested ? waitTimeout : Duration.ZERO))
                 .doOnNext(now -> requiredReplicaCount = now)
                 .map(now -> new WaitResult(count, now, now != requested)));
     }

@@ -43,8 +43,8 @@ public final class ProxyIntrospection {
      */
     public static List<Object> unwrapLayers(Object bean) {
         List<Object> layers = new ArrayList<>();
-        for (Object layer = bean; layer != null
-                && !containsSameInstance(layers, layer); layer = findDirectTarget(layer)) {
+        for (Object layer = bean; layer != null && !containsSameInstance(layers, layer);
+                layer = findDirectTarget(layer)) {
             layers.add(layer);
         }
         return layers;
