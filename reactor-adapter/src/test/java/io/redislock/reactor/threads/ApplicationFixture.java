@@ -35,6 +35,7 @@ final class ApplicationFixture implements BeforeEachCallback, AfterEachCallback 
     private final Deque<AutoCloseable> opened = new ArrayDeque<>();
     private final Deque<ThreadBlocker> blockers = new ArrayDeque<>();
     private final Set<EventExecutor> loops = new CopyOnWriteArraySet<>();
+    private final Set<Channel> channels = new CopyOnWriteArraySet<>();
     private ClientResources resources;
 
     /** Two event loops are the fewest that Lettuce has, and every other new connection lands on a blocked one. */
@@ -43,6 +44,7 @@ final class ApplicationFixture implements BeforeEachCallback, AfterEachCallback 
         resources = ClientResources.builder().ioThreadPoolSize(2).nettyCustomizer(new NettyCustomizer() {
             @Override
             public void afterChannelInitialized(Channel channel) {
+                channels.add(channel);
                 EventLoop loop = channel.eventLoop();
                 loop.parent().forEach(loops::add);
             }
@@ -63,6 +65,10 @@ final class ApplicationFixture implements BeforeEachCallback, AfterEachCallback 
     /** Known once something has connected. */
     Set<EventExecutor> loops() {
         return loops;
+    }
+
+    List<Channel> openChannels() {
+        return channels.stream().filter(Channel::isActive).toList();
     }
 
     boolean isOnEventLoop() {

@@ -1,6 +1,9 @@
 package io.redislock.reactor.threads;
 
 import io.lettuce.core.api.sync.RedisCommands;
+import io.netty.buffer.ByteBuf;
+import io.netty.channel.ChannelHandlerContext;
+import io.netty.channel.ChannelInboundHandlerAdapter;
 import io.netty.util.concurrent.EventExecutor;
 import io.netty.util.internal.ThreadExecutorMap;
 import io.redislock.LockOptions;
@@ -11,6 +14,7 @@ import io.redislock.reactor.support.LoggedLines;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.FaultProxy;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -193,6 +197,32 @@ class BlockedEventLoopTest {
 
         assertThat(locks.withLock("replicated", LocksFixture.PATIENT.replicas(1), lock -> Mono.just("served"))
                 .toFuture()).succeedsWithin(Await.PATIENCE).isEqualTo("served");
+    }
+
+    @Test
+    void loopThatBlocksAfterReadingTheReplyToWaitFailsNoCall() {
+        ReactiveRedisLocks locks = application.connectLocks(application.builder(Topology.REPLICA));
+        ThreadBlocker blocker = application.newBlocker();
+        EventExecutor used = loopOf(locks);
+        application.openChannels().stream().filter(channel -> channel.eventLoop() != used)
+                .forEach(channel -> channel.pipeline().addFirst(new ChannelInboundHandlerAdapter() {
+                    private long replies;
+
+                    @Override
+                    public void channelRead(ChannelHandlerContext context, Object bytes) {
+                        replies += ((ByteBuf) bytes).toString(StandardCharsets.US_ASCII).lines().count();
+                        context.fireChannelRead(bytes);
+                        if (replies == 2) { // to DEL and WAIT
+                            blocker.block();
+                        }
+                    }
+                }));
+
+        CompletableFuture<String> first = locks.withLock("replicated", lock -> Mono.just("served")).toFuture();
+        blocker.awaitBlocked(1);
+
+        assertThat(first).succeedsWithin(Await.PATIENCE).isEqualTo("served");
+        UnrelatedJobs.assertCallsAreServed(locks);
     }
 
     private static EventExecutor loopOf(ReactiveRedisLocks locks) {

@@ -280,6 +280,16 @@ public final class Outbox implements CommandSenderCallbacks {
         }
     }
 
+    /** Unlike {@link #tryRunOnEventLoop}, this never goes through the caller's loop, which may be about to block. */
+    void executeOnEventLoop(Runnable task) {
+        EventExecutor loop = eventLoop;
+        if (loop == null) {
+            task.run();
+        } else {
+            execute(loop, task);
+        }
+    }
+
     @Override
     public boolean tryRunOnEventLoop(boolean fromAnyThread, Runnable task) {
         EventExecutor here = ThreadExecutorMap.currentExecutor();

@@ -94,9 +94,7 @@ public final class SocketSession implements Answer.Origin {
      * task runs at once on the calling thread.
      */
     public void executeOnEventLoop(Runnable task) {
-        if (!outbox.tryRunOnEventLoop(true, task)) {
-            task.run();
-        }
+        outbox.executeOnEventLoop(task);
     }
 
     /**
