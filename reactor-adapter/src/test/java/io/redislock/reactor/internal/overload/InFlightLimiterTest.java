@@ -55,6 +55,24 @@ class InFlightLimiterTest {
         assertThat(inTime + late + notSent).isEqualTo(2 * capacity * 30);
     }
 
+    @Test
+    void onlyTheFirstOfSeveralBurstsOverwhelmsASlowServer() {
+        serviceNanos = SECOND / 200;
+        wait = Duration.ofSeconds(10);
+        List<Integer> lost = new ArrayList<>();
+
+        for (int burst = 0; burst < 6; burst++) {
+            inTime = 0;
+            Stream.generate(Call::new).limit(700).forEach(call -> call.sendOrEnqueue(limiter, false));
+            time.advanceTimeBy(Duration.ofSeconds(7));
+            lost.add(700 - inTime);
+            arrive(1, 3);
+        }
+
+        assertThat(lost.get(0)).isPositive();
+        assertThat(lost.subList(1, lost.size())).containsOnly(0);
+    }
+
     @ParameterizedTest
     @ValueSource(ints = {50, 200, 400})
     void distantServerServesAll(int roundTripMillis) {
