@@ -234,6 +234,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedis
         all.forEach(OwnConnections::requireAutoReconnect);
         return ConnectAttempt.runOnConnectThread(() -> {
             ConnectFailures.requireSupportedLettuce();
+            OwnConnection.warnOfRepeatedServers(all);
             return tokens();
         }).flatMap(tokens -> {
             List<Connections> connections =

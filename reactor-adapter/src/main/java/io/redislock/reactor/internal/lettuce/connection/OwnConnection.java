@@ -5,11 +5,15 @@ import io.lettuce.core.RedisURI;
 import io.lettuce.core.StatefulRedisConnectionImpl;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.codec.StringCodec;
+import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.lettuce.command.LettuceReactiveApiShim;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
+import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.List;
+import java.util.Locale;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -17,6 +21,7 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import reactor.core.Exceptions;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
@@ -26,6 +31,8 @@ public final class OwnConnection extends OwnConnections {
 
     /** Never set. It is deleted to find out whether a server accepts writes. */
     public static final String UNUSED_KEY = "redislock:never-set";
+
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     /** With a load balancer over a primary and two replicas, 20 dials in a row miss the primary once in 3,000. */
     private static final int REDIALS = 20;
@@ -80,6 +87,28 @@ public final class OwnConnection extends OwnConnections {
             HiddenField.SERVER_URI.warnOnce(client, "They can open no further connection, which they need to leave a "
                     + "silent or replaced primary, to wait for replicas and for Pub/Sub. Give the builder a uri.");
         }
+    }
+
+    /** Only warns, because a Redlock on three databases of one server works. */
+    public static void warnOfRepeatedServers(List<OwnConnection> redlock) {
+        List<String> known = redlock.stream().map(OwnConnection::serverAddress).filter(Objects::nonNull).toList();
+        List<String> repeated = known.stream().filter(each -> Collections.frequency(known, each) > 1)
+                .distinct().toList();
+        if (!repeated.isEmpty()) {
+            LOG.warn("The Redlock has more than one client for {}, so its servers are not independent, and locks may "
+                    + "be lost. Give each client a server of its own", WireText.line(String.join(" and ", repeated)));
+        }
+    }
+
+    /** Without the database and credentials; {@code null} if the client has no readable address. */
+    private @Nullable String serverAddress() {
+        RedisURI uri = firstAddress();
+        return !hasSentinels() ? hostOrSocket(uri) : "the master " + uri.getSentinelMasterId() + " of the Sentinels "
+                + uri.getSentinels().stream().map(each -> String.valueOf(hostOrSocket(each))).sorted().toList();
+    }
+
+    private static @Nullable String hostOrSocket(RedisURI uri) {
+        return uri.getHost() == null ? uri.getSocket() : uri.getHost().toLowerCase(Locale.ROOT) + ":" + uri.getPort();
     }
 
     private Mono<StatefulRedisConnection<String, String>> first() {
