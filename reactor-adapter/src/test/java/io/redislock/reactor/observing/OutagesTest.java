@@ -117,7 +117,7 @@ class OutagesTest {
     @Test
     void theOwnerValueInAnUnknownCommandIsLeftOut() {
         String reply = "ERR unknown command 'EVALSHA', with args beginning with: 'sha' '1' 'key' 'owner' ";
-        fail(reply + ErrorHint.forReply(reply));
+        fail(ErrorHint.appendTo(reply));
 
         assertThat(outages.lastOutage().orElseThrow().cause()).contains("'EVALSHA'", "Lua").doesNotContain("owner");
     }

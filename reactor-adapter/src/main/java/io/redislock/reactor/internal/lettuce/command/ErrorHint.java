@@ -8,8 +8,13 @@ public final class ErrorHint {
     private ErrorHint() {
     }
 
+    /** The error and its hint, if it has one. The result has no final full stop, so another sentence can follow. */
+    public static String appendTo(String error) {
+        return (error.endsWith(".") ? error.substring(0, error.length() - 1) : error) + forReply(error);
+    }
+
     /** A sentence to append to the error, or nothing. */
-    public static String forReply(String error) {
+    private static String forReply(String error) {
         RedisErrorKind kind = RedisErrorKind.of(error);
         if (kind == RedisErrorKind.WRONG_TYPE) {
             return ". The key, or the one that keeps its fencing token, holds something other than a lock: choose "

@@ -139,7 +139,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
     /** The error that ASKING was answered with, and what to do about it; or {@code null}. */
     public @Nullable String askingRefusal() {
         StatusOutput<String, String> reply = asking;
-        return reply == null || !reply.hasError() ? null : reply.getError() + ErrorHint.forReply(reply.getError());
+        return reply == null || !reply.hasError() ? null : ErrorHint.appendTo(reply.getError());
     }
 
     /** It is sent because another node of a Cluster has answered that the slot has moved. */

@@ -246,7 +246,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     /** The server accepts no writes. Another copy is sent when one does, unless it is withdrawn before. */
     void refused(StoreCommand<?> command, StoreCommand<?> again, String error) {
-        park(command, again, true, "Redis refuses writes: " + error + ErrorHint.forReply(error));
+        park(command, again, true, "Redis refuses writes: " + ErrorHint.appendTo(error));
     }
 
     private void park(StoreCommand<?> command, StoreCommand<?> again, boolean refused, String reason) {

@@ -218,7 +218,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                 subscriber.onComplete();
             } else if (error != null) {
                 boolean mayHaveRun = mayHaveRun(replied, error);
-                subscriber.onError(StoreFailure.of("Redis answered with an error: " + error + ErrorHint.forReply(error)
+                subscriber.onError(StoreFailure.of("Redis answered with an error: " + ErrorHint.appendTo(error)
                         + (mayHaveRun ? ". The command may have run" : ""), RedisErrorKind.toException(error),
                         mayHaveRun));
             } else {
