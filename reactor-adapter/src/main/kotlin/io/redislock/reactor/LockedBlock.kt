@@ -11,6 +11,7 @@ import io.redislock.reactor.internal.work.WorkEnd
 import io.redislock.reactor.internal.work.WorkScope
 import kotlin.coroutines.ContinuationInterceptor
 import kotlin.coroutines.CoroutineContext
+import kotlinx.coroutines.CancellationException
 import kotlinx.coroutines.CoroutineDispatcher
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.Job
@@ -96,6 +97,9 @@ internal suspend fun LeaderElection.ElectAndLeadCycle.serve(
             isElectionOrLeaseLost(failure) -> nextCycleAfterBackoff()
             else -> throw failure
         }
+    } catch (cancellation: CancellationException) {
+        if (currentCoroutineContext().isActive) warnThatWorkCancelledItself(cancellation)
+        throw cancellation
     }
 
 /** A hold may never end, so a loss ends the caller's wait. The release still follows: `cache` passes no cancel on. */

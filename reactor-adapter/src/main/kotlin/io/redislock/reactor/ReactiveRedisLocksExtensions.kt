@@ -149,6 +149,9 @@ public suspend fun ReactiveRedisLocks.whileLeaderAndAwait(
  * and its children have ended. Returns when the block returns or the locks are closed, and throws what the block
  * throws. Cancelling ends the wait, or cancels the block and then releases the lock, even with
  * [LockOptions.finishOnCancel].
+ *
+ * A `CancellationException` from the block, such as that of a `withTimeout`, ends the candidacy like any other
+ * exception. It is also logged as a warning, because `launch` would ignore it.
  */
 public suspend fun ReactiveRedisLocks.whileLeaderAndAwait(
     key: String,

@@ -5,6 +5,7 @@ import io.redislock.reactor.RedisLock
 import io.redislock.reactor.closeAndAwait
 import io.redislock.reactor.coroutineTest
 import io.redislock.reactor.failureOf
+import io.redislock.reactor.support.LoggedLines
 import io.redislock.reactor.support.VirtualLocks
 import io.redislock.reactor.whileLeaderAndAwait
 import io.redislock.reactor.whileLeaderAsFlow
@@ -15,14 +16,18 @@ import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.CoroutineStart
 import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.NonCancellable
+import kotlinx.coroutines.TimeoutCancellationException
 import kotlinx.coroutines.async
 import kotlinx.coroutines.awaitCancellation
+import kotlinx.coroutines.cancelAndJoin
+import kotlinx.coroutines.flow.first
 import kotlinx.coroutines.flow.flow
 import kotlinx.coroutines.flow.flowOf
 import kotlinx.coroutines.flow.onEach
 import kotlinx.coroutines.flow.toList
 import kotlinx.coroutines.launch
 import kotlinx.coroutines.withContext
+import kotlinx.coroutines.withTimeout
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.AfterEach
 import org.junit.jupiter.api.Test
@@ -132,6 +137,39 @@ internal class CoroutineLeaderTest {
 
             assertThat(failureOf<LockNotAcquiredException> { leader.await() }.key()).isEqualTo("busy")
             assertThat(virtual.store.value(KEY)).isEmpty()
+        }
+
+    @ParameterizedTest
+    @EnumSource
+    fun timeoutInsideTheBlockEndsTheCandidacyWithAWarning(form: Form) =
+        coroutineTest {
+            LoggedLines().use { log ->
+                val leader = stand(form) { withTimeout(1) { awaitCancellation() } }
+
+                failureOf<TimeoutCancellationException> { leader.await() }
+                assertThat(log.naming(KEY)).singleElement().asString().contains("WARN", "candidacy", "withTimeout")
+                assertThat(virtual.store.value(KEY)).isEmpty()
+            }
+        }
+
+    @ParameterizedTest
+    @EnumSource
+    fun lossCancelAndClosingAreNoReasonForThatWarning(form: Form) =
+        coroutineTest {
+            LoggedLines().use { log ->
+                cleanedUp.complete(Unit)
+                val cancelled = stand(form, ::lead)
+                lose()
+                cancelled.cancelAndJoin()
+                locks.whileLeaderAsFlow(KEY) { flowOf(1, 2) }.first()
+                val closed = stand(form, ::lead)
+                virtual.pass(A_WHILE)
+                locks.closeAndAwait()
+                closed.await()
+
+                assertThat(tokens).hasSize(3)
+                assertThat(log.with("candidacy")).isEmpty()
+            }
         }
 
     @Test

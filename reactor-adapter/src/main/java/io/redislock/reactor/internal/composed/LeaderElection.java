@@ -189,6 +189,15 @@ public final class LeaderElection {
             return isClosing() && (isElectionOrLeaseLost(failure) || Exceptions.isOverflow(failure));
         }
 
+        /** Reports work that threw a {@code CancellationException}, on which a coroutine ends silently. */
+        public void warnThatWorkCancelledItself(Throwable cancellation) {
+            if (!isClosing()) {
+                LOG.warn("The candidacy for {} has ended, because the leader's work threw {}. To stay a candidate, "
+                        + "catch it inside the work, or use withTimeoutOrNull", WireText.shown(key),
+                        WireText.line(cancellation.toString()));
+            }
+        }
+
         /**
          * Creates the next election. It starts after the leader's code has ended and a backoff delay has passed. The
          * loss of the lock is not enough to start it, because blocking code may keep running after the loss.
