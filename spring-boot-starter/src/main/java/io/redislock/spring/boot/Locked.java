@@ -98,7 +98,8 @@ public @interface Locked {
      * A suspending function returns {@code null} then, so its type must be nullable or {@code Unit}.
      *
      * <p>A skipped call counts as a success, even if the call that holds the lock then fails. Do not skip a webhook or
-     * a message: its sender would take it as handled, and not repeat it.
+     * a message: its sender would take it as handled, and not repeat it. With {@link #atLeast()} or
+     * {@link #holdAfter()}, a retry from outside the lock is skipped too, which hides the failure before it.
      *
      * <p>While locks are unavailable, a run that {@code @Scheduled} triggers fails at first and then once a minute. The
      * runs in between complete empty, so that they do not flood the log.
@@ -138,8 +139,8 @@ public @interface Locked {
     /**
      * {@return the warnings about this method that are not to be logged, because the code is meant that way} Each
      * warning that can be suppressed gives its name: {@code self-call}, {@code late-body}, {@code http-client},
-     * {@code listener}, {@code kafka-listener}, {@code message-listener}, {@code native-image}, {@code repeated-job} or
-     * {@code short-hold}.
+     * {@code listener}, {@code kafka-listener}, {@code message-listener}, {@code native-image}, {@code repeated-job},
+     * {@code short-hold} or {@code skipped-retry}.
      */
     String[] suppressWarnings() default {};
 }

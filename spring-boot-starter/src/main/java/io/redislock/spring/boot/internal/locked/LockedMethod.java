@@ -67,6 +67,7 @@ final class LockedMethod implements MethodInterceptor {
     private final List<LockedKey> keys;
     private final Supplier<LockOptions> options;
     private final @Nullable BusyOrUnavailableErrorSuppressor skipping;
+    private final boolean skipsAndHolds;
     private final boolean suspending;
     private final boolean returnsResponse;
     /** That of the result; {@code null} for a suspending function that returns a plain value. */
@@ -120,6 +121,9 @@ final class LockedMethod implements MethodInterceptor {
             if (!locked.expiry().isEmpty()) { // the configured expiry is known only at the first call
                 warnIfMeantAsInterval(locked, own);
             }
+            this.skipsAndHolds = skipIfBusy && !(own.holdAtLeast().isZero() && own.holdAfter().isZero());
+        } else {
+            this.skipsAndHolds = false;
         }
         this.options = kept(() -> {
             LockOptions chosen = options(locked, locks.get().defaults());
@@ -208,6 +212,13 @@ final class LockedMethod implements MethodInterceptor {
 
     LockedMethodWarnings warnings() {
         return warnings;
+    }
+
+    /** Not part of the constructor, because a subclass that shares this method may add the retry annotation. */
+    void warnIfRetryIsSkipped(Class<?> beanClass) {
+        if (skipsAndHolds) {
+            SkippedRetryWarning.warnIfRetried(method, beanClass, warnings);
+        }
     }
 
     void warnOfBlockingTransaction() {

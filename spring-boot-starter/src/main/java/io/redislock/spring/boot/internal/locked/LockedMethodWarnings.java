@@ -26,8 +26,9 @@ public final class LockedMethodWarnings {
     public static final String NATIVE_IMAGE = "native-image";
     static final String REPEATED_JOB = "repeated-job";
     static final String SHORT_HOLD = "short-hold";
+    static final String SKIPPED_RETRY = "skipped-retry";
     private static final List<String> SUPPRESSIBLE_NAMES = List.of(SELF_CALL, LATE_BODY, HTTP_CLIENT, LISTENER,
-            KAFKA_LISTENER, MESSAGE_LISTENER, NATIVE_IMAGE, REPEATED_JOB, SHORT_HOLD);
+            KAFKA_LISTENER, MESSAGE_LISTENER, NATIVE_IMAGE, REPEATED_JOB, SHORT_HOLD, SKIPPED_RETRY);
 
     private static final AsyncLogger LOG = AsyncLogger.of(Locked.class);
 
@@ -56,10 +57,14 @@ public final class LockedMethodWarnings {
      * {@link Locked#suppressWarnings()}.
      */
     public void warnUnlessSuppressed(String name, String finding, String remedy) {
-        if (!suppressedNames.contains(name)) {
+        if (!isSuppressed(name)) {
             warnOnce(finding, remedy + " If this is intended, set suppressWarnings = \"" + name + "\" on "
                     + method.getName() + ".");
         }
+    }
+
+    public boolean isSuppressed(String name) {
+        return suppressedNames.contains(name);
     }
 
     void warnOfUnknownSuppressions() {

@@ -63,6 +63,7 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
         if (!declared.isEmpty() && on.getAsBoolean()) {
             declared.forEach((method, declaration) -> found.put(method, methods.computeIfAbsent(declaration,
                     added -> new LockedMethod(added, locks, environment::resolveRequiredPlaceholders))));
+            found.values().forEach(method -> method.warnIfRetryIsSkipped(type));
         }
         classes.put(type, found);
         return found;
