@@ -10,12 +10,14 @@ import io.redislock.test.InMemoryLocks;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.springframework.amqp.client.annotation.AmqpListener;
 import org.springframework.amqp.rabbit.annotation.RabbitHandler;
 import org.springframework.amqp.rabbit.annotation.RabbitListener;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
+import org.springframework.data.redis.annotation.RedisListener;
 import org.springframework.jms.annotation.JmsListener;
 import reactor.core.publisher.Mono;
 
@@ -34,7 +36,9 @@ class LockedListenerTest {
         assertThat(warnings)
                 .allSatisfy(line -> assertThat(line).contains("block()", "docs/consumers.md", "\"message-listener\""))
                 .map(LockedListenerTest::methodOf)
-                .containsExactlyInAnyOrder("rabbit", "rabbitHandler", "jms", "repeatedJms", "sqs", "sqsHandler");
+                .containsExactlyInAnyOrder("rabbit", "rabbitHandler", "jms", "repeatedJms", "sqs", "sqsHandler",
+                        "amqp", "redis", "rabbitAndJms");
+        assertThat(warnings).as("the warning for unknown listeners").noneMatch(line -> line.contains("may never run"));
         assertThat(warnings).filteredOn(line -> line.contains("toFuture()")).map(LockedListenerTest::methodOf)
                 .containsExactlyInAnyOrder("sqs", "sqsHandler");
     }
@@ -79,6 +83,25 @@ class LockedListenerTest {
         @SqsHandler
         @Locked("#a0")
         Mono<Void> sqsHandler(String order) {
+            return Mono.empty();
+        }
+
+        @AmqpListener(addresses = "orders")
+        @Locked("#a0")
+        Mono<Void> amqp(String order) {
+            return Mono.empty();
+        }
+
+        @RedisListener(topic = "orders")
+        @Locked("#a0")
+        Mono<Void> redis(String order) {
+            return Mono.empty();
+        }
+
+        @RabbitListener(queues = "orders")
+        @JmsListener(destination = "orders")
+        @Locked("#a0")
+        Mono<Void> rabbitAndJms(String order) {
             return Mono.empty();
         }
 

@@ -3,6 +3,7 @@ package io.redislock.spring.boot.internal.audit;
 import io.redislock.spring.boot.internal.locked.LockedMethodWarnings;
 import java.lang.reflect.Method;
 import java.util.List;
+import java.util.stream.Stream;
 import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 
@@ -20,7 +21,12 @@ import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
  */
 record LockedMessageListenerWarning(String suppressionName, List<String> annotations, String finding, String remedy) {
 
-    private static final List<LockedMessageListenerWarning> ALL = List.of(
+    private static final String MESSAGE_MAPPING = "org.springframework.messaging.handler.annotation.MessageMapping";
+    private static final String REACTIVE_PULSAR_LISTENER =
+            "org.springframework.pulsar.reactive.config.annotation.ReactivePulsarListener";
+    private static final String BLOCK_AND_RETRY =
+            "Use a void listener that calls withLock(..).block(), and retries a busy or unavailable lock";
+    private static final List<LockedMessageListenerWarning> KNOWN = List.of(
             new LockedMessageListenerWarning(LockedMethodWarnings.KAFKA_LISTENER,
                     List.of("org.springframework.kafka.annotation.KafkaListener",
                             "org.springframework.kafka.annotation.KafkaHandler"),
@@ -29,14 +35,19 @@ record LockedMessageListenerWarning(String suppressionName, List<String> annotat
                     "Use a void listener that blocks on withLock, and an error handler that retries without limit"),
             new LockedMessageListenerWarning(LockedMethodWarnings.MESSAGE_LISTENER,
                     List.of("org.springframework.amqp.rabbit.annotation.RabbitListener",
-                            "org.springframework.amqp.rabbit.annotation.RabbitHandler"),
+                            "org.springframework.amqp.rabbit.annotation.RabbitHandler",
+                            "org.springframework.amqp.client.annotation.AmqpListener"),
                     "Spring AMQP starts all prefetched messages at once for this listener, so in a backlog they fail "
                             + "as busy, and may be dead-lettered or dropped",
-                    "Use a void listener that calls withLock(..).block(), and retries a busy or unavailable lock"),
+                    BLOCK_AND_RETRY),
             new LockedMessageListenerWarning(LockedMethodWarnings.MESSAGE_LISTENER,
                     List.of("org.springframework.jms.annotation.JmsListener"),
                     "Spring JMS does not subscribe to a listener's result, so the method never runs",
-                    "Use a void listener that calls withLock(..).block(), and retries a busy or unavailable lock"),
+                    BLOCK_AND_RETRY),
+            new LockedMessageListenerWarning(LockedMethodWarnings.MESSAGE_LISTENER,
+                    List.of("org.springframework.data.redis.annotation.RedisListener"),
+                    "Spring Data Redis does not subscribe to a listener's result, so the method never runs",
+                    BLOCK_AND_RETRY),
             new LockedMessageListenerWarning(LockedMethodWarnings.MESSAGE_LISTENER,
                     List.of("io.awspring.cloud.sqs.annotation.SqsListener",
                             "io.awspring.cloud.sqs.annotation.SqsHandler"),
@@ -45,13 +56,28 @@ record LockedMessageListenerWarning(String suppressionName, List<String> annotat
                     "Use a void listener that calls withLock(..).block(), or return withLock(..).toFuture(). Either "
                             + "way, retry a busy or unavailable lock"));
 
+    /** Logs one warning at most, even if the method has several listener annotations. */
     static void logIfListener(Method method, LockedMethodWarnings warnings) {
         MergedAnnotations methodAnnotations = MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY);
-        for (LockedMessageListenerWarning warning : ALL) {
-            if (warning.annotations.stream().anyMatch(methodAnnotations::isPresent)) {
-                warnings.warnUnlessSuppressed(warning.suppressionName, warning.finding,
-                        warning.remedy + ": see the recipe in docs/consumers.md of reactive-redis-lock.");
-            }
-        }
+        List<LockedMessageListenerWarning> known = KNOWN.stream()
+                .filter(warning -> warning.annotations.stream().anyMatch(methodAnnotations::isPresent)).toList();
+        (known.isEmpty() ? forUnknownListeners(methodAnnotations) : known.stream())
+                .filter(warning -> !warnings.isSuppressed(warning.suppressionName)).findFirst()
+                .ifPresent(warning -> warnings.warnUnlessSuppressed(warning.suppressionName, warning.finding,
+                        warning.remedy + ": see the recipe in docs/consumers.md of reactive-redis-lock."));
+    }
+
+    /**
+     * Spring's listener annotations carry {@code @MessageMapping}. That alone is not enough, because RSocket handlers
+     * have it too, and their results are subscribed to, as are those of a reactive Pulsar listener.
+     */
+    private static Stream<LockedMessageListenerWarning> forUnknownListeners(MergedAnnotations methodAnnotations) {
+        return methodAnnotations.stream(MESSAGE_MAPPING)
+                .map(mapping -> mapping.getMetaTypes().stream().map(Class::getName).toList())
+                .filter(carriers -> !carriers.contains(REACTIVE_PULSAR_LISTENER))
+                .flatMap(List::stream).filter(name -> name.endsWith("Listener"))
+                .map(name -> new LockedMessageListenerWarning(LockedMethodWarnings.MESSAGE_LISTENER, List.of(name),
+                        "the container of @" + name + " might not subscribe to a listener's result, so the method may "
+                                + "never run", BLOCK_AND_RETRY));
     }
 }
