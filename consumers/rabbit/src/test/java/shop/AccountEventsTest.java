@@ -6,6 +6,7 @@ import static org.awaitility.Awaitility.await;
 import io.redislock.LockListener;
 import io.redislock.LockUnavailableException;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -130,7 +131,7 @@ class AccountEventsTest {
         return Mono.delay(WORK).then(Mono.fromRunnable(() -> applied.add(Integer.parseInt(event))));
     }
 
-    private ConfigurableApplicationContext consumer(AccountEvents.Accounts accounts) {
+    private ConfigurableApplicationContext consumer(AccountEvents.Accounts accounts) throws IOException {
         LockListener failures = new LockListener() {
             @Override
             public void unavailable(String name, String key, Duration waited, LockUnavailableException failure) {
@@ -142,9 +143,16 @@ class AccountEventsTest {
                 .initializers(context -> context.getBeanFactory().registerSingleton("accounts", accounts))
                 .properties("spring.main.banner-mode=off", "spring.data.redis.port=" + redisPort,
                         "spring.rabbitmq.host=127.0.0.1", "spring.rabbitmq.port=" + broker.port(),
-                        "spring.rabbitmq.listener.simple.prefetch=1",
-                        "spring.rabbitmq.listener.simple.default-requeue-rejected=false")
-                .run();
+                        // An application may have these already, so the recipe's settings must override them.
+                        "spring.rabbitmq.listener.simple.retry.enabled=true",
+                        "spring.rabbitmq.listener.simple.retry.initial-interval=100ms")
+                .run(documentedSettingsAsArguments());
+    }
+
+    private static String[] documentedSettingsAsArguments() throws IOException {
+        return Files.readAllLines(Path.of("../../docs/consumers.md")).stream()
+                .filter(line -> line.matches("spring\\.rabbitmq\\.\\S+=\\S+")).map(setting -> "--" + setting)
+                .toArray(String[]::new);
     }
 
     private void send(int events) {
