@@ -22,6 +22,7 @@ import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.boot.test.util.TestPropertyValues;
 import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.Lifecycle;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.event.ContextClosedEvent;
 import org.springframework.context.event.EventListener;
@@ -84,6 +85,29 @@ class ShutdownTest {
             assertThat(CompletableFuture.runAsync(context::close)).succeedsWithin(Await.PATIENCE);
 
             assertThat(leaderAndFollower).succeedsWithin(Await.PATIENCE);
+        });
+    }
+
+    @Test
+    void interruptedThreadWaitsForTheDrainAndStaysInterrupted() {
+        Contexts.on(RedisServer.shared()).withPropertyValues(prefix, "redislock.drain-timeout=1m").run(context -> {
+            ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);
+            CompletableFuture<Boolean> started = new CompletableFuture<>();
+            CompletableFuture<Boolean> finish = new CompletableFuture<>();
+            locks.withLock("job", lock -> Mono.fromFuture(finish).doFirst(() -> started.complete(true))).subscribe();
+            assertThat(started).succeedsWithin(Await.PATIENCE);
+            FutureTask<Boolean> interruptedAfterStop = new FutureTask<>(() -> {
+                Thread.currentThread().interrupt();
+                ((Lifecycle) locks).stop();
+                return Thread.interrupted();
+            });
+            Thread stopping = new Thread(interruptedAfterStop);
+
+            stopping.start();
+            Await.until("the thread waits with a timeout", () -> stopping.getState() == Thread.State.TIMED_WAITING);
+            finish.complete(true);
+
+            assertThat(interruptedAfterStop).succeedsWithin(Await.PATIENCE).isEqualTo(true);
         });
     }
 

@@ -10,7 +10,10 @@ import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
 import java.time.Duration;
 import java.util.Optional;
-import java.util.concurrent.CompletionException;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
@@ -130,9 +133,33 @@ public final class LocksConnection {
         ReactiveRedisLocks locks = halt();
         if (locks != null) {
             try {
-                locks.close().toFuture().join(); // not block(), which throws on some threads that Spring may use
-            } catch (CompletionException failed) {
+                awaitDespiteInterrupts(locks.close().toFuture());
+            } catch (ExecutionException failed) {
                 LOG.warn("The connection of the locks could not be closed", failed.getCause());
+            }
+        }
+    }
+
+    /**
+     * The wait is timed because Spring's shutdown hook interrupts a startup thread that waits without a timeout, and
+     * lets the JVM exit if that thread goes on waiting.
+     */
+    private static void awaitDespiteInterrupts(Future<?> closing) throws ExecutionException {
+        boolean interrupted = false;
+        try {
+            while (true) {
+                try {
+                    closing.get(1, TimeUnit.MINUTES);
+                    return;
+                } catch (InterruptedException interrupt) {
+                    interrupted = true;
+                } catch (TimeoutException stillClosing) {
+                    // The drain and close timeouts already limit the wait.
+                }
+            }
+        } finally {
+            if (interrupted) {
+                Thread.currentThread().interrupt();
             }
         }
     }
