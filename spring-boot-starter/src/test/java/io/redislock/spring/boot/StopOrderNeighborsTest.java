@@ -54,6 +54,18 @@ class StopOrderNeighborsTest {
         assertThat(close()).isEqualTo(Map.of("http", AFTER, "resolver", AFTER));
     }
 
+    /** A {@code @Bean} depends on its configuration class, and so on all that the class injects. */
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void httpResourcesOutlastTheLocksThoughTheirConfigurationInjectsALockedBean(boolean decorated) {
+        decorateIf(decorated);
+        ownFactory(0);
+        plainBean("configuration", "orders");
+        httpResources("configuration");
+
+        assertThat(close()).isEqualTo(Map.of("http", AFTER));
+    }
+
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     void callerOfALockedMethodStopsBeforeTheLocksDespiteASecondFactory(boolean decorated) {

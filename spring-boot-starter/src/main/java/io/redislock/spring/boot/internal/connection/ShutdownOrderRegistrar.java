@@ -80,8 +80,10 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
             beans.registerDependentBean(factory, LocksLifecycle.BEAN_NAME);
         }
         BeanDependencyGraph graph = new BeanDependencyGraph(beans);
-        List<String> users = new ArrayList<>(findLockCallersToStopFirst(graph));
-        users.addAll(orderLocksBeforeHttpResources(graph));
+        // The HTTP resources are ordered first. Once the locks depend on them, they cannot pass for callers of locks,
+        // even if their configuration class injects a bean that uses the locks.
+        List<String> users = new ArrayList<>(orderLocksBeforeHttpResources(graph));
+        users.addAll(findLockCallersToStopFirst(graph));
         // Some beans take locks while they stop, so Spring must stop them before it shuts ReactiveRedisLocks down.
         // Spring can start that shutdown in two ways: by stopping the ReactiveRedisLocks bean, or by stopping the
         // LocksLifecycle bean, which forwards the call. Either may come first, so make the lock-taking beans depend on
