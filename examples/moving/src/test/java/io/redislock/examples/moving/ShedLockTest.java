@@ -60,12 +60,10 @@ class ShedLockTest {
     private int reports;
     private Mono<Void> writing = Mono.fromRunnable(() -> reports++);
 
-    // snippet: shedlock-job
     Mono<Void> report() {
         LockOptions job = locks.defaults().noWait().holdAtLeast(Duration.ofMinutes(10)).finishOnCancel();
         return locks.withLock("nightly-report", job, lock -> writeReport()).onErrorComplete(busy());
     }
-    // end
 
     private Mono<Void> writeReport() {
         return writing;

@@ -59,11 +59,32 @@ class KindsUseTest {
         assertThat(balances).isEqualTo(Map.of("a", 80L, "b", 120L));
     }
 
+    private Mono<String> quote() {
+        // snippet: permits
+        LockOptions three = locks.defaults().permits(3).finishOnCancel().expiry(Duration.ofSeconds(5));
+        Mono<String> quote = locks.withLock("partner-api", three, permit -> fetch());
+        // end
+        return quote;
+    }
+
+    @Test
+    void partnerSeesThreeCallsAlthoughTwelveClientsGiveUp() {
+        for (int client = 1; client <= 12; client++) {
+            int startedBefore = started.get();
+            Disposable request = quote().subscribe();
+            Await.until("the call runs or waits",
+                    () -> started.get() > startedBefore || startedBefore >= 3 && !locks.inUse().waiting().isEmpty());
+            request.dispose();
+        }
+        assertThat(started).hasValue(3);
+
+        finish.tryEmitEmpty();
+        assertThat(quote().block(Await.PATIENCE)).isEqualTo("fetched");
+    }
+
     @Test
     void fourthCallerWaitsForAPermit() {
-        // snippet: permits
-        Mono<String> quote = locks.withLock("partner-api", locks.defaults().permits(3), permit -> fetch());
-        // end
+        Mono<String> quote = quote();
 
         var quotes = Flux.merge(quote, quote, quote, quote).collectList().toFuture();
         Await.until("three calls run", () -> started.get() >= 3);
