@@ -1,11 +1,25 @@
 package shop
 
 import io.redislock.LockNotAcquiredException
+import io.redislock.LockUnavailableException
 import io.redislock.reactor.ReactiveRedisLocks
+import io.redislock.reactor.autoRenew
+import io.redislock.reactor.commandTimeout
+import io.redislock.reactor.expiry
+import io.redislock.reactor.holdAfter
+import io.redislock.reactor.holdAtLeast
+import io.redislock.reactor.isLockBusy
+import io.redislock.reactor.isLockUnavailable
+import io.redislock.reactor.maxRetryDelay
 import io.redislock.reactor.queryAndAwait
+import io.redislock.reactor.retry
+import io.redislock.reactor.waitAtMost
 import io.redislock.reactor.withLockAndAwait
+import io.redislock.reactor.withLocksOrNull
 import io.redislock.spring.boot.Locked
 import java.util.concurrent.TimeUnit
+import kotlin.time.Duration
+import kotlin.time.Duration.Companion.seconds
 import kotlinx.coroutines.CompletableDeferred
 import kotlinx.coroutines.Job
 import kotlinx.coroutines.awaitCancellation
@@ -17,8 +31,10 @@ import kotlinx.coroutines.launch
 import kotlinx.coroutines.runBlocking
 import org.junit.jupiter.api.AfterAll
 import org.junit.jupiter.api.Assertions.assertEquals
+import org.junit.jupiter.api.Assertions.assertFalse
 import org.junit.jupiter.api.Assertions.assertNotNull
 import org.junit.jupiter.api.Assertions.assertNull
+import org.junit.jupiter.api.Assertions.assertTrue
 import org.junit.jupiter.api.BeforeAll
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.Timeout
@@ -94,6 +110,41 @@ class OldestKotlinTest(@Autowired val locks: ReactiveRedisLocks, @Autowired val 
         assertThrows<NoSuchMethodError> { shop.locked("linkage") { throw NoSuchMethodError("of another library") } }
 
         assertEquals("free", locks.withLockAndAwait("linkage") { "free" })
+    }
+
+    @Test
+    fun optionsTakeKotlinDurations() {
+        val options = locks.defaults().expiry(9.seconds).retry(1, 2.seconds).maxRetryDelay(3.seconds)
+            .commandTimeout(4.seconds).holdAtLeast(5.seconds).holdAfter(6.seconds)
+            .waitAtMost(7.seconds).autoRenew(Duration.INFINITE)
+
+        val durations = with(options) {
+            listOf(expiry(), retryDelay(), maxRetryDelay(), commandTimeout(), holdAtLeast(), holdAfter())
+        }
+        assertEquals(listOf(9L, 2L, 3L, 4L, 5L, 6L), durations.map { it.seconds })
+        assertEquals(7, options.waitAtMost().get().seconds)
+        assertEquals(36_500, options.maxHold().get().toDays())
+        assertThrows<IllegalArgumentException> { options.expiry(Duration.INFINITE) }
+    }
+
+    @Test
+    fun busyLockIsToldFromAnUnavailableOne(): Unit = runBlocking {
+        locks.withLockAndAwait("told") {
+            val failure = assertThrows<LockNotAcquiredException> { shop.locked("told") { error("ran unlocked") } }
+
+            assertTrue(failure.isLockBusy)
+            assertFalse(failure.isLockUnavailable)
+        }
+        assertTrue(LockUnavailableException("told", "no reply", null, false).isLockUnavailable)
+    }
+
+    @Test
+    fun blockIsSkippedIfOneOfItsKeysIsBusy(): Unit = runBlocking {
+        val keys = listOf("first", "second")
+
+        locks.withLockAndAwait("second") { assertNull(locks.withLocksOrNull(keys, locks.defaults().noWait()) { 1 }) }
+
+        assertEquals(2, locks.withLocksOrNull(keys) { held -> held.size })
     }
 
     @SpringBootConfiguration(proxyBeanMethods = false)

@@ -3,7 +3,6 @@ package io.redislock.reactor
 import io.redislock.LockInfo
 import io.redislock.LockNotAcquiredException
 import io.redislock.LockOptions
-import io.redislock.RedisLockException
 import io.redislock.reactor.internal.composed.LeaderElection
 import io.redislock.reactor.internal.composed.MultiKeyAcquisition
 import io.redislock.reactor.internal.flight.detachedMono
@@ -72,7 +71,7 @@ public suspend fun <T> ReactiveRedisLocks.withLockOrNull(
     try {
         withLockAndAwait(key, options, block)
     } catch (failure: LockNotAcquiredException) {
-        if (RedisLockException.busy().test(failure)) null else throw failure
+        if (failure.isLockBusy) null else throw failure
     }
 
 /** As the other [withLockAsFlow] with the default options of these locks. */
@@ -115,6 +114,21 @@ public suspend fun <T> ReactiveRedisLocks.withLocksAndAwait(
     block: suspend CoroutineScope.(Map<String, RedisLock>) -> T,
 ): T = MultiKeyAcquisition.acquireOrFail(this, keys, options.aroundWork())
     .thenLocked(options.isFinishOnCancel, original = block) { all -> block(MultiKeyAcquisition.locksByKey(all)) }
+
+/**
+ * As [withLocksAndAwait], but returns `null` when one of the locks stayed busy. Then [block] was not called, and the
+ * other keys are released. A busy lock inside the block still throws, and so does a lock that is unavailable.
+ */
+public suspend fun <T> ReactiveRedisLocks.withLocksOrNull(
+    keys: Collection<String>,
+    options: LockOptions = defaults(),
+    block: suspend CoroutineScope.(Map<String, RedisLock>) -> T,
+): T? =
+    try {
+        withLocksAndAwait(keys, options, block)
+    } catch (failure: LockNotAcquiredException) {
+        if (failure.isLockBusy) null else throw failure
+    }
 
 /** As the other [withLocksAsFlow] with the default options of these locks. */
 public fun <T> ReactiveRedisLocks.withLocksAsFlow(
