@@ -16,7 +16,6 @@ internal class Scoped(private val locks: ReactiveRedisLocks, private val story: 
         story.tellHolder(locks, "order:123")
     }
 
-    // snippet: kotlin-scoped
     private val options = locks.defaults()
         .waitAtMost(Duration.ofSeconds(2))
         .finishOnCancel()
@@ -27,7 +26,6 @@ internal class Scoped(private val locks: ReactiveRedisLocks, private val story: 
             val parcel = async { pack(order) }
             "order $order: ${payment.await()}, ${parcel.await()}, held ${lock.isAcquired}"
         }
-    // end
 
     private suspend fun charge(order: Int): String {
         story.tellHolder(locks, "order:$order")

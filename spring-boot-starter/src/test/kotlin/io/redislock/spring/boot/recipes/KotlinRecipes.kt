@@ -1,0 +1,93 @@
+package io.redislock.spring.boot.recipes
+
+import io.redislock.RedisLockException
+import io.redislock.reactor.ReactiveRedisLocks
+import io.redislock.reactor.autoRenew
+import io.redislock.reactor.isLockUnavailable
+import io.redislock.reactor.waitAtMost
+import io.redislock.reactor.withLockAndAwait
+import io.redislock.reactor.withLockAsFlow
+import io.redislock.reactor.withLocksAndAwait
+import io.redislock.spring.boot.Locked
+import kotlin.time.Duration.Companion.minutes
+import kotlin.time.Duration.Companion.seconds
+import kotlinx.coroutines.delay
+import kotlinx.coroutines.flow.Flow
+import org.springframework.scheduling.annotation.EnableScheduling
+import org.springframework.scheduling.annotation.Scheduled
+import org.springframework.web.bind.annotation.GetMapping
+import org.springframework.web.bind.annotation.PathVariable
+import org.springframework.web.bind.annotation.PostMapping
+import org.springframework.web.bind.annotation.RestController
+
+@RestController
+internal open class OrderController(private val charge: suspend (String) -> String) {
+    private val receipts = HashMap<String, String>()
+
+    // snippet: kotlin-endpoint
+    @PostMapping("/orders/{id}/payment")
+    @Locked("'order:' + #id", waitAtMost = "0s", finishOnCancel = true)
+    open suspend fun pay(@PathVariable id: String): String = findReceipt(id) ?: chargeAndSaveReceipt(id)
+    // end
+
+    private fun findReceipt(id: String) = receipts[id]
+
+    private suspend fun chargeAndSaveReceipt(id: String) = charge(id).also { receipts[id] = it }
+}
+
+@EnableScheduling
+internal open class Jobs(private val sendInvoices: suspend () -> Unit) {
+
+    // snippet: kotlin-job
+    @Scheduled(cron = "0 0 3 * * *", zone = "UTC")
+    @Locked("'invoices'", skipIfBusy = true, atLeast = "10m", finishOnCancel = true)
+    open suspend fun invoices(): Unit = sendInvoices()
+    // end
+}
+
+internal class Bookings(private val locks: ReactiveRedisLocks) {
+    private val reserved = HashSet<String>()
+
+    // snippet: kotlin-keys
+    suspend fun book(seats: List<String>): Boolean =
+        locks.withLocksAndAwait(seats.map { "seat:$it" }, locks.defaults().finishOnCancel()) {
+            areFree(seats) && reserve(seats)
+        }
+    // end
+
+    private fun areFree(seats: List<String>) = seats.none(reserved::contains)
+
+    private fun reserve(seats: List<String>) = reserved.addAll(seats)
+}
+
+internal class Quotes(private val locks: ReactiveRedisLocks, private val askPartner: suspend () -> String) {
+
+    // snippet: kotlin-permits
+    suspend fun quote(): String =
+        locks.withLockAndAwait("partner", locks.defaults().permits(3).waitAtMost(5.seconds)) { askPartner() }
+    // end
+}
+
+@RestController
+internal class EventController(private val locks: ReactiveRedisLocks, private val readEvents: () -> Flow<String>) {
+
+    // snippet: kotlin-flow
+    @GetMapping("/events", produces = ["text/event-stream"])
+    fun events(): Flow<String> =
+        locks.withLockAsFlow("events", locks.defaults().autoRenew(10.minutes)) { readEvents() }
+    // end
+}
+
+// snippet: kotlin-failover
+suspend fun <T> retryIfUnavailable(lockCall: suspend () -> T): T {
+    repeat(60) {
+        try {
+            return lockCall()
+        } catch (e: RedisLockException) {
+            if (!e.isLockUnavailable) throw e
+        }
+        delay(1.seconds)
+    }
+    return lockCall()
+}
+// end
