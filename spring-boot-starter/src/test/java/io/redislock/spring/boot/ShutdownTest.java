@@ -16,6 +16,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.autoconfigure.task.TaskSchedulingAutoConfiguration;
 import org.springframework.boot.test.system.CapturedOutput;
@@ -71,6 +72,33 @@ class ShutdownTest {
                 "Closing cancels work with finishOnCancel under the lock \"job\", because the drain timeout of 0 ms");
         Await.until("the job's error is logged",
                 () -> log.getAll().contains("the locks were closed and their drain timeout was over"));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, true, 1", "true, false, 0", "false, true, 0"})
+    @ExtendWith(OutputCaptureExtension.class)
+    void workThatOutlastsTheBeansOfAFailedStartupIsReported(boolean failing, boolean working, int warnings,
+            CapturedOutput log) {
+        Contexts.on(RedisServer.shared()).withPropertyValues(prefix, "failing=" + failing, "working=" + working)
+                .withBean(Migration.class)
+                .run(context -> assertThat(context.getStartupFailure() != null).isEqualTo(failing));
+
+        assertThat(FlushedLog.read(log).lines()).filteredOn(line -> line.contains("ApplicationRunner"))
+                .hasSize(warnings).allMatch(line -> line.contains("WARN") && line.contains("\"migration\""));
+    }
+
+    static class Migration {
+
+        Migration(ReactiveRedisLocks locks, @Value("${failing}") boolean failing,
+                @Value("${working}") boolean working) {
+            if (working) {
+                locks.withLock("migration", lock -> Mono.never()).onErrorComplete().subscribe();
+                Await.until("the lock is held", () -> !locks.holds().isEmpty());
+            }
+            if (failing) {
+                throw new IllegalStateException("The startup fails");
+            }
+        }
     }
 
     @Test

@@ -185,6 +185,12 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     /** For a context that failed before it could be stopped. */
     @Override
     public void destroy() {
+        List<LocalHold> held = isRunning() ? holds() : List.of();
+        if (!held.isEmpty()) {
+            AsyncLogger.of(ReactiveRedisLocks.class).warn("The startup was aborted while the lock {} was held. Spring "
+                    + "may already have closed beans that its work needs, such as a DataSource. Run such work in an "
+                    + "ApplicationRunner, where the locks drain first", WireText.shown(held.get(0).key()));
+        }
         connection.stop();
     }
 
