@@ -3,8 +3,8 @@ package io.redislock.spring.boot.recipes
 import io.redislock.RedisLockException
 import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.reactor.autoRenew
+import io.redislock.reactor.expiry
 import io.redislock.reactor.isLockUnavailable
-import io.redislock.reactor.waitAtMost
 import io.redislock.reactor.withLockAndAwait
 import io.redislock.reactor.withLockAsFlow
 import io.redislock.reactor.withLocksAndAwait
@@ -63,8 +63,9 @@ internal class Bookings(private val locks: ReactiveRedisLocks) {
 internal class Quotes(private val locks: ReactiveRedisLocks, private val askPartner: suspend () -> String) {
 
     // snippet: kotlin-permits
-    suspend fun quote(): String =
-        locks.withLockAndAwait("partner", locks.defaults().permits(3).waitAtMost(5.seconds)) { askPartner() }
+    private val three = locks.defaults().permits(3).finishOnCancel().expiry(5.seconds)
+
+    suspend fun quote(): String = locks.withLockAndAwait("partner", three) { askPartner() }
     // end
 }
 

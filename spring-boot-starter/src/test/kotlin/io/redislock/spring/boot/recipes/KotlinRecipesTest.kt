@@ -104,7 +104,7 @@ internal class KotlinRecipesTest {
     fun partnerIsCalledThreeAtATime() = runTest {
         var calls = 0
         val answer = CompletableDeferred<String>()
-        val quotes = Quotes(locks) {
+        val quotes = Quotes(InMemoryLocks()) {
             calls++
             answer.await()
         }
