@@ -95,8 +95,9 @@ public final class OwnConnection extends OwnConnections {
         List<String> repeated = known.stream().filter(each -> Collections.frequency(known, each) > 1)
                 .distinct().toList();
         if (!repeated.isEmpty()) {
-            LOG.warn("The Redlock has more than one client for {}, so its servers are not independent, and locks may "
-                    + "be lost. Give each client a server of its own", WireText.line(String.join(" and ", repeated)));
+            LOG.warn("The Redlock has more than one client for {}. Each client counts toward the majority, so one "
+                    + "server's failure can lose or block locks. Give each client a server of its own",
+                    WireText.line(String.join(" and ", repeated)));
         }
     }
 

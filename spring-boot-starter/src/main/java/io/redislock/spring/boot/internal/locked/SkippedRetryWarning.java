@@ -45,7 +45,7 @@ final class SkippedRetryWarning {
         warnings.warnUnlessSuppressed(LockedMethodWarnings.SKIPPED_RETRY,
                 "a failure may be hidden, because atLeast or holdAfter keeps the lock after a failed attempt, and "
                         + "skipIfBusy then skips the next attempt of " + annotation + " as a success",
-                "Retry inside the lock, for example with retryWhen in the method, or retry only errors that match "
-                        + "RedisLockException.unavailable().");
+                "Retry inside the lock, for example with retryWhen in the method, or give the retry a predicate that "
+                        + "matches only RedisLockException.unavailable().");
     }
 }
