@@ -259,6 +259,17 @@ public final class LockOptions {
     }
 
     /**
+     * Lets a cancel stop the work. This is the default; it undoes an earlier {@link #finishOnCancel()}, and does
+     * nothing else. So a call that is nested in work with that option still finishes, and so does the computation of
+     * {@code singleFlight}.
+     *
+     * @return a changed copy
+     */
+    public LockOptions stopOnCancel() {
+        return with(copy -> copy.finishOnCancel = false);
+    }
+
+    /**
      * Acquires one permit of a semaphore: at most this many callers hold the key at a time, across all processes. Each
      * permit is a lease of its own.
      *

@@ -128,6 +128,13 @@ class LockOptionsTest {
         assertThat(DEFAULTS.noWait()).isEqualTo(DEFAULTS.waitAtMost(Duration.ZERO));
     }
 
+    @Test
+    void stopOnCancelOnlyUndoesFinishOnCancelAndTheLastCallWins() {
+        assertThat(DEFAULTS.stopOnCancel()).isEqualTo(DEFAULTS).hasSameHashCodeAs(DEFAULTS);
+        assertThat(DEFAULTS.fenced().finishOnCancel().stopOnCancel()).isEqualTo(DEFAULTS.fenced());
+        assertThat(DEFAULTS.stopOnCancel().finishOnCancel().isFinishOnCancel()).isTrue();
+    }
+
     /** Without what tools that measure coverage put in. */
     @Test
     void classAndFieldsAreFinal() {

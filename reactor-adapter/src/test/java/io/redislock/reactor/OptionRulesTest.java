@@ -92,6 +92,7 @@ class OptionRulesTest {
                 Rule.except("noWait", LockOptions::noWait),
                 Rule.except("commandTimeout", options -> options.commandTimeout(ofSeconds(25))),
                 Rule.except("finishOnCancel", LockOptions::finishOnCancel),
+                Rule.except("stopOnCancel", LockOptions::stopOnCancel),
                 Rule.except("exclusive", LockOptions::exclusive),
                 Rule.except("reentrant", LockOptions::reentrant),
                 Rule.except("aroundWork", LockOptions::aroundWork),

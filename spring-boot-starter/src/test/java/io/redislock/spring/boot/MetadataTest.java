@@ -44,7 +44,7 @@ class MetadataTest {
                 .filter(method -> !Set.of("holdAtLeast", "holdAfter").contains(method.getName())) // for single jobs
                 .filter(method -> !Modifier.isStatic(method.getModifiers()))
                 .map(method -> method.getName())
-                .filter(name -> !Set.of("noWait", "noRenewal", "aroundWork").contains(name))
+                .filter(name -> !Set.of("noWait", "noRenewal", "aroundWork", "stopOnCancel").contains(name))
                 .filter(name -> !Set.of("permits", "readLock", "exclusive", "reentrant").contains(name)) // per call
                 .flatMap(name -> name.equals("retry") ? Stream.of("maxRetries", "retryDelay") : Stream.of(name))
                 .map(name -> "redislock." + name.replaceAll("([A-Z])", "-$1").toLowerCase());
