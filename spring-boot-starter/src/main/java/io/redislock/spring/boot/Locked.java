@@ -115,8 +115,19 @@ public @interface Locked {
     /**
      * {@return whether a method that has begun runs to its end after a cancel, even if the defaults do not say so} See
      * {@link LockOptions#finishOnCancel()}.
+     *
+     * <p>The property {@code redislock.finish-methods-on-cancel} turns this on for every method with at most one
+     * result: one that returns a {@code Mono} or another single-valued type, or suspends and returns no stream.
      */
     boolean finishOnCancel() default false;
+
+    /**
+     * {@return whether a cancel stops the method, even if the defaults or a property would let it finish} It overrides
+     * both {@code redislock.finish-on-cancel} and {@code redislock.finish-methods-on-cancel}. Set it on a method that
+     * ends only when it is cancelled, such as a long poll. Cannot be combined with {@link #finishOnCancel()}. See
+     * {@link LockOptions#stopOnCancel()}.
+     */
+    boolean stopOnCancel() default false;
 
     /**
      * {@return how many calls may hold the key at a time, from 1 to 1,000} Unless it is set, the key is not a

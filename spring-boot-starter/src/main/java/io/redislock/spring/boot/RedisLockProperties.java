@@ -41,6 +41,8 @@ import reactor.core.scheduler.Schedulers;
  * @param autoRenew Maximum hold, after which work is cancelled; not the renewal interval. Unless set, one hour for
  * withLock and annotated methods, and no renewal for acquire.
  * @param finishOnCancel Whether work that has begun runs to its end under the lock when its caller cancels.
+ * @param finishMethodsOnCancel Whether annotated methods with at most one result run to their end under the lock when
+ * their caller cancels. Streams and calls on the locks bean are not affected.
  * @param replicas How many replicas must acknowledge an acquisition or a renewal.
  * @param connectedReplicas Whether all connected replicas, if there are any, must acknowledge an acquisition or a
  * renewal. An alternative to replicas.
@@ -75,6 +77,7 @@ record RedisLockProperties(
         @Nullable Duration commandTimeout,
         @Nullable Duration autoRenew,
         @DefaultValue("false") boolean finishOnCancel,
+        @DefaultValue("false") boolean finishMethodsOnCancel,
         @Nullable Integer replicas,
         @DefaultValue("false") boolean connectedReplicas,
         @DefaultValue("false") boolean fenced,

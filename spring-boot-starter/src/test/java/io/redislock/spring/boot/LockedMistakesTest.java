@@ -113,7 +113,13 @@ class LockedMistakesTest {
                     Mono<Void> work(String id) {
                         return Mono.empty();
                     }
-                }, "cannot be combined", "Set either"));
+                }, "cannot be combined", "Set either"),
+                arguments(new Object() {
+                    @Locked(value = "#id", finishOnCancel = true, stopOnCancel = true)
+                    Mono<Void> work(String id) {
+                        return Mono.empty();
+                    }
+                }, "both finishOnCancel and stopOnCancel", "Keep finishOnCancel if"));
     }
 
     @ParameterizedTest

@@ -29,7 +29,8 @@ class MetadataTest {
                 "redislock.retry-delay", "redislock.wait-at-most", "redislock.drain-timeout", "redislock.max-pending",
                 "redislock.instance-name", "redislock.revoke-endpoint", "redislock.observe-commands",
                 "redislock.finish-on-cancel", "redislock.replicas", "redislock.connected-replicas",
-                "redislock.single-flight-caches", "redislock.single-flight-expiry", "redislock.single-flight-wait");
+                "redislock.single-flight-caches", "redislock.single-flight-expiry", "redislock.single-flight-wait",
+                "redislock.finish-methods-on-cancel");
         assertThat(properties.values()).allSatisfy(property -> {
             assertThat(property.get("type")).asString().startsWith("java.");
             assertThat(property.get("description")).asString().endsWith(".").doesNotContain("{@");

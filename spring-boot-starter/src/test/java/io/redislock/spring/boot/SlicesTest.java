@@ -25,7 +25,9 @@ import org.springframework.test.context.bean.override.mockito.MockitoBean;
 import org.springframework.test.web.reactive.server.WebTestClient;
 import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.RestController;
+import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
 
 /** Test slices start with locked beans, whether or not they have locks. The WebFlux example covers Boot 4. */
 @EnabledIf("isBoot3")
@@ -66,6 +68,30 @@ class SlicesTest {
 
             locks.makeBusy("controller");
             get(client).expectStatus().isEqualTo(409);
+        }
+    }
+
+    @Nested
+    @WebFluxTest(properties = {NO_SECURITY, "redislock.finish-methods-on-cancel=true"})
+    @ContextConfiguration(classes = {Controller.class, Locks.class})
+    class WebWithMethodsThatFinish {
+
+        @MockitoBean
+        private Service service;
+
+        @Test
+        void cancelledMethodKeepsItsLockUntilItEnds(@Autowired Controller controller, @Autowired WebTestClient client) {
+            Sinks.One<String> charge = Sinks.one();
+            when(service.charge()).thenReturn(charge.asMono());
+            Disposable call = controller.charge().subscribe();
+            Await.until("the charge begins", () -> charge.currentSubscriberCount() == 1);
+
+            call.dispose();
+
+            assertThat(charge.currentSubscriberCount()).isOne();
+            get(client).expectStatus().isEqualTo(409);
+            charge.tryEmitValue("receipt");
+            get(client).expectBody(String.class).isEqualTo("receipt");
         }
     }
 

@@ -53,11 +53,11 @@ final class ShopInstance implements LockListener, AutoCloseable {
     private final Set<String> awaited = ConcurrentHashMap.newKeySet();
     private final ConfigurableApplicationContext context;
 
-    ShopInstance(RedisServer redis, ConnectionFactory database, ControlledWork work) {
+    ShopInstance(RedisServer redis, ConnectionFactory database, ControlledWork work, String... overrides) {
         YamlPropertiesFactoryBean yaml = new YamlPropertiesFactoryBean();
         yaml.setResources(new ByteArrayResource(documentedBlock("yaml", "shop:").getBytes(StandardCharsets.UTF_8)));
         WebFilter counting = (exchange, chain) -> chain.filter(exchange).doOnCancel(disconnects::incrementAndGet);
-        context = new SpringApplicationBuilder(Shop.class).properties(yaml.getObject())
+        context = new SpringApplicationBuilder(Shop.class).properties(yaml.getObject()).properties(overrides)
                 .initializers((GenericApplicationContext beans) -> {
                     beans.registerBean(ControlledWork.class, () -> work);
                     beans.registerBean(ConnectionFactory.class, () -> database);
@@ -144,7 +144,8 @@ final class ShopInstance implements LockListener, AutoCloseable {
     @Configuration(proxyBeanMethods = false)
     @EnableAutoConfiguration
     @EnableTransactionManagement
-    @Import({OrderController.class, Products.class, ReportCache.class, Jobs.class, Bookings.class})
+    @Import({OrderController.class, Products.class, ReportCache.class, Jobs.class, Bookings.class,
+        ForgetfulController.class})
     static class Shop {
 
         @Bean

@@ -10,6 +10,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BiFunction;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
@@ -68,6 +69,7 @@ final class LockedMethod implements MethodInterceptor {
     private final Supplier<LockOptions> options;
     private final @Nullable BusyOrUnavailableErrorSuppressor skipping;
     private final boolean skipsAndHolds;
+    private final boolean finishesByProperty;
     private final boolean suspending;
     private final boolean returnsResponse;
     /** That of the result; {@code null} for a suspending function that returns a plain value. */
@@ -76,10 +78,11 @@ final class LockedMethod implements MethodInterceptor {
     /**
      * @param locks not asked for before the first call
      * @param placeholders resolves those in a text
+     * @param methodsFinish reads {@code redislock.finish-methods-on-cancel}
      * @throws LocksNotStartedException when the method cannot be locked, or the annotation has a mistake
      */
     LockedMethod(LockedAnnotationDeclaration declaration, LazyLocksBeanLookup locks,
-            UnaryOperator<String> placeholders) {
+            UnaryOperator<String> placeholders, BooleanSupplier methodsFinish) {
         Locked locked = declaration.locked();
         this.method = declaration.method();
         this.locks = locks;
@@ -101,6 +104,10 @@ final class LockedMethod implements MethodInterceptor {
             throw refused(method, "the method is private, static or final, so Spring cannot put a lock around it",
                     "Make it a method that a subclass could override; in Kotlin, open.", null);
         }
+        if (locked.finishOnCancel() && locked.stopOnCancel()) {
+            throw refused(method, "it has both finishOnCancel and stopOnCancel",
+                    "Keep finishOnCancel if the method writes, or stopOnCancel if a cancel may stop it halfway.", null);
+        }
         if (skipIfBusy) {
             LockedReturnTypeChecks.checkReturnTypeSupportsSkipIfBusy(method, adapter, warnings);
         }
@@ -113,6 +120,7 @@ final class LockedMethod implements MethodInterceptor {
         this.severalKeys = locked.keys().length > 0;
         this.keys = parseKeys(locked, declaration.annotatedMethod());
         if (!Boolean.getBoolean(AbstractAotProcessor.AOT_PROCESSING)) { // properties may be set later
+            this.finishesByProperty = methodsFinish.getAsBoolean() && (adapter == null || !adapter.isMultiValue());
             LockOptions own = options(locked, LockOptions.defaults()); // refuses bad values now
             if (skipIfBusy) {
                 ScheduledJobLockOptionWarnings.warnIfHoldCoversPeriod(method, own, placeholders, warnings);
@@ -123,6 +131,7 @@ final class LockedMethod implements MethodInterceptor {
             }
             this.skipsAndHolds = skipIfBusy && !(own.holdAtLeast().isZero() && own.holdAfter().isZero());
         } else {
+            this.finishesByProperty = false;
             this.skipsAndHolds = false;
         }
         this.options = kept(() -> {
@@ -171,7 +180,8 @@ final class LockedMethod implements MethodInterceptor {
         LockOptions options = locked.skipIfBusy() ? defaults.noWait() : defaults;
         options = locked.name().isEmpty() ? options : options.name(locked.name());
         options = locked.fenced() ? options.fenced() : options;
-        options = locked.finishOnCancel() ? options.finishOnCancel() : options;
+        options = locked.finishOnCancel() || finishesByProperty ? options.finishOnCancel() : options;
+        options = locked.stopOnCancel() ? options.stopOnCancel() : options;
         options = locked.reentrant() ? options.reentrant() : options;
         options = shared(options, locked);
         options = with(options, "expiry", locked.expiry(), LockOptions::expiry);

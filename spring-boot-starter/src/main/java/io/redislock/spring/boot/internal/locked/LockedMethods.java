@@ -12,6 +12,7 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.aop.support.StaticMethodMatcherPointcutAdvisor;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
 
@@ -62,10 +63,16 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
         Map<Method, LockedAnnotationDeclaration> declared = LockedAnnotationDeclaration.findAllIn(type);
         if (!declared.isEmpty() && on.getAsBoolean()) {
             declared.forEach((method, declaration) -> found.put(method, methods.computeIfAbsent(declaration,
-                    added -> new LockedMethod(added, locks, environment::resolveRequiredPlaceholders))));
+                    added -> new LockedMethod(added, locks, environment::resolveRequiredPlaceholders,
+                            this::methodsFinishOnCancel))));
             found.values().forEach(method -> method.warnIfRetryIsSkipped(type));
         }
         classes.put(type, found);
         return found;
+    }
+
+    /** Read from the environment, because a test slice has no {@code RedisLockProperties} bean. */
+    private boolean methodsFinishOnCancel() {
+        return Binder.get(environment).bind("redislock.finish-methods-on-cancel", Boolean.class).orElse(false);
     }
 }
