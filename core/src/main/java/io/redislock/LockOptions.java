@@ -260,8 +260,8 @@ public final class LockOptions {
 
     /**
      * Lets a cancel stop the work. This is the default; it undoes an earlier {@link #finishOnCancel()}, and does
-     * nothing else. So a call that is nested in work with that option still finishes, and so does the computation of
-     * {@code singleFlight}.
+     * nothing else. So a cancel of enclosing work with that option still does not reach this call, and the computation
+     * of {@code singleFlight} still finishes.
      *
      * @return a changed copy
      */

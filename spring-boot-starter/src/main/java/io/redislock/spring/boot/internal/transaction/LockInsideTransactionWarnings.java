@@ -79,6 +79,8 @@ public final class LockInsideTransactionWarnings {
             LOG.warnSynchronouslyIfAllowed("The lock " + WireText.shown(key) + " is acquired inside the transaction of "
                     + transactionName
                     + ", which commits after the lock is released, so the next holder may read stale data. "
+                    + (reactive != null && options.isFinishOnCancel() ? "After a cancel, the work outlives the "
+                            + "rollback, and its later writes are committed alone. " : "")
                     + (reactive != null ? "Acquire the lock first and begin the transaction inside it."
                             : "Work that is passed to the lock runs on another thread, outside this JDBC or JPA "
                             + "transaction, so its writes survive a rollback. Acquire the lock first, outside any "
