@@ -12,7 +12,6 @@ abstract class AssemblyHookApplyingMono<T> extends Mono<T> {
 
     private boolean wrappedByHook;
 
-    /** Returns this publisher as wrapped by Reactor's assembly hooks, or unchanged if no hook is registered. */
     final Mono<T> applyAssemblyHooks() {
         Mono<T> assembled = onAssembly(this);
         wrappedByHook = assembled != this;

@@ -13,15 +13,14 @@ import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
 
 /**
- * Runs one blocking function under a lock, as for {@code withLockCallable}. A cancel interrupts the function, but the
- * lock is released only after the function has returned.
+ * Runs one blocking function. A cancel interrupts the function, but the lock is released only after it has returned.
  *
- * <p>The lock is already held, so the function must get a thread quickly. It runs on the scheduler that the application
- * has configured. If there is none, or its threads must not block, the function runs on {@code boundedElastic()}. If
- * {@code boundedElastic()} is then slow to start the function, one of the library's spare threads runs it instead.
+ * <p>The lock is already held, so the function must get a thread quickly. It runs on the configured scheduler. If there
+ * is none, or its threads must not block, it runs on {@code boundedElastic()}, or on a spare thread if that is slow to
+ * start it.
  *
  * <p>Do not replace this class with {@code subscribeOn}. After a cancel, that operator returns the thread to
- * {@code boundedElastic()} as idle. The next task would then queue behind a function that is still running.
+ * {@code boundedElastic()} as idle, so the next task would queue behind a function that is still running.
  */
 final class BlockingWorkRunner<T> {
 
@@ -31,7 +30,7 @@ final class BlockingWorkRunner<T> {
     private final WorkScope scope;
     private final int nestingLevel;
     private final Disposable.Composite queuedTasks = Disposables.composite();
-    /** The thread that is running the function, for a cancel to interrupt. Guarded by this object's monitor. */
+    /** Guarded by this object's monitor. */
     private @Nullable Thread runningThread;
     private volatile boolean cancelled;
 
@@ -40,8 +39,6 @@ final class BlockingWorkRunner<T> {
         this.function = function;
         this.sink = sink;
         this.scope = Objects.requireNonNull(WorkScope.current(sink.contextView()), "scope");
-        // A blocking function may wait for a nested lock call that needs a thread too. Each level of nesting therefore
-        // has its own spare threads, or the outer functions could occupy them all and deadlock.
         this.nestingLevel = BlockingWorkThreadMarker.chooseNestingLevel(sink.contextView());
     }
 

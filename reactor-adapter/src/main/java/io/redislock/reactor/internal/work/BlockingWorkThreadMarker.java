@@ -7,15 +7,13 @@ import reactor.core.scheduler.Scheduler;
 import reactor.util.context.ContextView;
 
 /**
- * A thread-local marker which says that the thread is running a blocking function under a lock, as in
- * {@code withLockCallable}. The function may request further locks, and those calls do not inherit its Reactor context.
- * The marker tells them that they are made inside the outer lock.
+ * A thread-local marker which says that the thread acts for a blocking function. The function's nested calls do not
+ * inherit its Reactor context, so the marker is what tells them of the outer lock.
+ * {@link ThreadLocalRestoringSubscriber} copies it into the context of each such call, and sets it on the thread that
+ * delivers that call's signals.
  *
- * <p>{@link ThreadLocalRestoringSubscriber} copies the marker into the Reactor context of each such call.
- *
- * <p>Unrelated code can also run on the marked thread. Suppose that the function releases a lock for which another part
- * of the application is waiting. The release can grant the lock at once, and call the waiting subscriber on the same
- * thread. That subscriber's own lock calls would wrongly count as made inside the function. So
+ * <p>Unrelated code can also run on the function's thread. If the function releases a lock, the next waiter's
+ * subscriber may be called at once, and its calls would wrongly count as nested. So
  * {@code ThreadLocalRestoringSubscriber} hides the marker while that subscriber runs.
  */
 public final class BlockingWorkThreadMarker {
@@ -26,11 +24,7 @@ public final class BlockingWorkThreadMarker {
     private final WorkScope scope;
     private final Scheduler scheduler;
     private final int nestingLevel;
-    /**
-     * The marker of the enclosing function, or {@code null} if there is none. Each marker stands for one application
-     * function that runs under a lock, as in {@code withLockCallable}. If function A calls {@code withLockCallable} to
-     * run function B, then B's marker points to A's marker until B returns.
-     */
+    /** The marker of the function that started this one, if any. It is cleared when this one returns. */
     private volatile @Nullable BlockingWorkThreadMarker caller;
     private volatile boolean returned;
 
@@ -43,12 +37,9 @@ public final class BlockingWorkThreadMarker {
     }
 
     /**
-     * Calls a blocking function on the current thread. While the function runs, a thread-local records it, so that the
-     * lock calls that it makes are recognized as nested calls.
+     * Calls a blocking function on the current thread.
      *
-     * @param scheduler the scheduler on which the function was meant to run. The current thread belongs to that
-     *     scheduler, or is a spare thread that the library uses in its place to avoid a deadlock.
-     * @param level the function's nesting level, from {@link #chooseNestingLevel}
+     * @param scheduler the scheduler on which the function was meant to run, even if a spare thread runs it instead
      */
     static <T> @Nullable T callWithThreadMarked(WorkScope scope, Scheduler scheduler, int level, ContextView context,
             Callable<? extends @Nullable T> function) throws Exception {
@@ -62,20 +53,13 @@ public final class BlockingWorkThreadMarker {
         } finally {
             swapCurrent(previous);
             blocked.returned = true;
-            // Drop the reference to the function that started this one. If each function starts another before it
-            // returns, these references would otherwise form an ever-growing chain that cannot be garbage-collected.
+            // If each function starts another before it returns, these references would form an ever-growing chain.
             blocked.caller = null;
             pools.runningTopLevelFunctions.addAndGet(-outermost);
         }
     }
 
-    /**
-     * Sets the current thread's marker, and returns the previous marker, which the caller must restore.
-     *
-     * <p>A marker identifies a blocking function that runs under a lock, such as a {@code withLockCallable} callback.
-     * The library treats lock requests from a marked thread as coming from that function. Passing {@code null} removes
-     * the marker.
-     */
+    /** Sets or removes the current thread's marker, and returns the previous one, which the caller must restore. */
     public static @Nullable BlockingWorkThreadMarker swapCurrent(@Nullable BlockingWorkThreadMarker function) {
         BlockingWorkThreadMarker previous = CURRENT.get();
         if (previous != function) {
@@ -85,43 +69,25 @@ public final class BlockingWorkThreadMarker {
     }
 
     /**
-     * Returns the object that identifies the blocking function, such as a {@code withLockCallable} callback, for which
-     * the current thread is working. A thread works for such a function in two cases:
-     * <ul>
-     * <li>The thread is running the function.
-     * <li>The function has requested another lock, and the thread is delivering the result of that request.
-     * </ul>
-     * The result is {@code null} in all other cases, and also once the function has finished.
+     * Returns the marker of the function that this thread is running, or whose nested call it is signalling. Returns
+     * {@code null} otherwise, and once the function has returned.
      */
     static @Nullable BlockingWorkThreadMarker current() {
         BlockingWorkThreadMarker current = CURRENT.get();
         return current == null || current.returned ? null : current;
     }
 
-    /**
-     * Returns the {@code WorkScope} of the blocking function that the current thread is running under a lock, or
-     * {@code null} if there is none.
-     */
     static @Nullable WorkScope scopeOfCurrentThread() {
         BlockingWorkThreadMarker current = current();
-        // A blocking function that holds one lock may request a second lock, and the result may arrive on another
-        // thread. The library marks that thread as acting for the function, only so that lock requests made there avoid
-        // the function's blocked scheduler. But that thread may also run unrelated code, such as other subscribers of a
-        // Mono.cache. Such code must not count as holding the first lock, so return null on every thread except the
-        // function's own.
+        // Another thread is marked during a signal only so that its calls avoid the function's blocked scheduler. It
+        // may also run unrelated code, such as other subscribers of a Mono.cache, which must not count as holding the
+        // function's lock.
         return current != null && current.thread == Thread.currentThread() ? current.scope : null;
     }
 
     /**
-     * Returns the scheduler on which a lock call, such as {@code withLockCallable}, runs its callback or delivers its
-     * result. This is normally {@code wanted}.
-     *
-     * <p>The lock call may come from a blocking function that holds another lock and occupies a thread of
-     * {@code wanted}. This method then returns one of the library's own thread pools. Otherwise the task could be
-     * queued behind the function that waits for it, and deadlock.
-     *
-     * @param level selects which of the library's thread pools is used; see {@link #chooseNestingLevel}
-     * @param call the Reactor context of the lock call
+     * Returns {@code wanted}, unless the call comes from a blocking function that was meant to run on that scheduler. A
+     * task could then be queued behind the function that waits for it, so the spare pool of {@code level} is returned.
      */
     static Scheduler chooseDeadlockFreeScheduler(Scheduler wanted, int level, ContextView call) {
         BlockingWorkThreadMarker blocking = findWaitingCaller(call, blocked -> blocked.scheduler == wanted);
@@ -130,13 +96,8 @@ public final class BlockingWorkThreadMarker {
     }
 
     /**
-     * Returns the number that selects one of the library's own thread pools for a call such as
-     * {@code withLockCallable}. The call's callback or result delivery uses that pool if the usual scheduler could
-     * deadlock. The callback also uses that pool if the default scheduler, {@code boundedElastic()}, is busy.
-     *
-     * <p>The number is normally zero. A call made inside blocking callbacks that hold other locks gets a positive
-     * number that none of those callbacks uses. If they all used one pool, the outer callbacks could occupy every
-     * thread while waiting for the inner call, and deadlock.
+     * Returns the level of the call's pool in {@link SpareThreadPoolRegistry}: zero outside blocking functions, and
+     * otherwise the lowest positive level that none of the enclosing functions uses.
      */
     static int chooseNestingLevel(ContextView call) {
         if (findWaitingCaller(call, blocked -> true) == null) {

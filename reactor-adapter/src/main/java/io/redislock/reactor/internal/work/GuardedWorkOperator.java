@@ -8,41 +8,27 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
 
 /**
- * The operator that acquires a lock, runs work under it and releases it. A {@link WorkSubscriber} carries out these
- * steps for each subscription.
+ * Acquires a lock, runs work under it and releases it, with one {@link WorkSubscriber} for each subscription.
  *
- * @param <L> the type of the lock that the acquisition emits
- * @param <T> the type of the work's values
- * @param acquisition emits the lock; must not drop an acquired lock even after a cancel, because the lock would then
- *     not be released
- * @param guardFactory creates the {@link LockProtectingWork} through which the acquired lock is watched and released
- * @param finishOnCancel whether the work runs to its end although the subscriber has cancelled;
- *     {@link LockProtectingWork#shouldFinishOnCancel} can also turn this on
- * @param work creates the publisher that runs under the acquired lock
+ * @param acquisition must not drop an acquired lock even after a cancel, or the lock would not be released
+ * @param finishOnCancel {@link LockProtectingWork#shouldFinishOnCancel} can also turn this on
  */
 public record GuardedWorkOperator<L, T>(Mono<L> acquisition, Function<L, LockProtectingWork> guardFactory,
         boolean finishOnCancel, Function<? super L, ? extends Publisher<? extends T>> work) {
 
-    /**
-     * Returns a {@code Flux} that emits the work's values as they come. It normally completes or fails only after the
-     * release.
-     */
+    /** Emits the work's values as they come, but normally completes or fails only after the release. */
     public Flux<T> toFlux() {
         return new AssemblyHookApplyingFlux<T>() {
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
-                // The subscriber is serialized, because the error for a lost lock can arrive on another thread while a
-                // value is being emitted.
+                // The error for a loss can arrive on another thread while a value is being emitted.
                 new WorkSubscriber<L, T>(Operators.serialize(actual), work, false, finishOnCancel)
                         .start(acquisition, guardFactory);
             }
         }.applyAssemblyHooks();
     }
 
-    /**
-     * Returns a {@code Mono} that emits the work's value after the lock has been released. If the lock was lost before
-     * its release, the {@code Mono} fails with a {@code LockLostException} instead.
-     */
+    /** Emits the work's value after the release, or a {@code LockLostException} if the lock was lost before then. */
     public Mono<T> toMono() {
         return new AssemblyHookApplyingMono<T>() {
             @Override

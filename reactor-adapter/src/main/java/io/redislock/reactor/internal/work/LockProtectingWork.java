@@ -7,20 +7,15 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
 /**
- * The lock, or group of locks, under which the application's work runs.
- *
- * <p>{@link WorkScope} and {@link WorkSubscriber} use this interface instead of {@code RedisLock} to avoid a dependency
- * cycle. Methods without a comment mean the same as in {@code RedisLock}.
+ * The lock, or group of locks, under which work runs. {@link WorkScope} and {@link WorkSubscriber} use it instead of
+ * {@code RedisLock} to avoid a dependency cycle. Methods without a comment mean the same as in {@code RedisLock}.
  */
 public interface LockProtectingWork {
 
     /** Returns the {@code RedisLock} that is passed to the work. */
     Object handle();
 
-    /**
-     * Returns the lock's key. If this object represents a group of locks and one of them was lost, returns the key of
-     * the lost lock.
-     */
+    /** For a group in which a lock was lost, returns the key of that lock. */
     String key();
 
     boolean isAcquired();
@@ -34,12 +29,8 @@ public interface LockProtectingWork {
     Mono<Boolean> release();
 
     /**
-     * Tells {@code RedisLock.usingWhen} whether the lock was acquired with the option {@code finishOnCancel}. That
-     * option lets the code under the lock finish even if the caller cancels.
-     *
-     * <p>Only {@code usingWhen} needs this method, because it has no parameter for options. Operators such as
-     * {@code withLock} read the option from their own arguments, so their implementations of this interface just return
-     * false.
+     * Tells {@code RedisLock.usingWhen}, which has no parameter for options, whether the lock was acquired with
+     * {@code finishOnCancel}. Operators such as {@code withLock} read their own options, so their guards return false.
      */
     default boolean shouldFinishOnCancel() {
         return false;
@@ -49,11 +40,7 @@ public interface LockProtectingWork {
         return new LockLostException(key(), loss, isRevoked());
     }
 
-    /**
-     * Returns the exception with which the call fails if the lock was lost, or {@code null} if it was not lost. The
-     * exception is used only if the work has no error of its own. Call this method after the release, because the
-     * release may discover that the key had vanished early or belonged to another owner.
-     */
+    /** Call this after the release, which may discover that the key had vanished or belonged to another owner. */
     default @Nullable LockLostException errorIfLost() {
         return loss().map(this::createLossError).orElse(null);
     }

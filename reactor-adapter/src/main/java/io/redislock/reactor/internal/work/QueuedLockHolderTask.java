@@ -27,25 +27,15 @@ import reactor.core.scheduler.Schedulers;
  */
 final class QueuedLockHolderTask implements Disposable {
 
-    /**
-     * How long a task waits for {@code boundedElastic()} before it is also queued in the library's own fallback thread
-     * pool. The task still runs only once, on the first thread that reaches it.
-     *
-     * <p>The delay is far longer than an idle thread needs to start a task, but short compared with a typical wait for
-     * a lock.
-     */
+    /** Far longer than an idle thread needs to start a task, but short compared with a typical wait for a lock. */
     private static final Duration SPARE_THREAD_FALLBACK_DELAY = Duration.ofMillis(50);
-    /**
-     * The time between checks of whether a task is still waiting for a thread. The wait is measured by counting these
-     * checks and not by the clock, so that a pause of the whole JVM counts as at most one check.
-     */
+    /** The wait is measured by counting checks, so that a pause of the whole JVM counts as at most one check. */
     private static final Duration BACKLOG_CHECK_INTERVAL = Duration.ofMillis(500);
     private static final int MAX_CHECKS_WHILE_STUCK = 2;
     private static final int MAX_CHECKS_WHILE_MOVING = 10;
     /**
-     * The timers that check whether a task is still waiting for a thread, shared by all tasks that use the system
-     * clock. Most tasks start before their first check, so most timers are cancelled. Sharing lets one scheduled
-     * wake-up serve many timers, so that the tasks do not each have to wake the timer thread.
+     * Most tasks start before their first check. Sharing lets one wake-up serve many timers, so that each task need not
+     * wake the timer thread.
      */
     private static final Deadlines SYSTEM_TIME_DEADLINES = new Deadlines(TimeSource.SYSTEM);
 
@@ -64,25 +54,15 @@ final class QueuedLockHolderTask implements Disposable {
         this.task = task;
     }
 
-    /**
-     * Queues the task on the given scheduler, and logs a warning if the task waits long for a thread. Unlike
-     * {@link #scheduleOnElasticOrSpare}, this method never falls back to another thread pool.
-     *
-     * @throws RejectedExecutionException if the scheduler rejects the task
-     */
+    /** Never falls back to a spare thread, and throws {@link RejectedExecutionException} if the scheduler does. */
     QueuedLockHolderTask scheduleOn(Scheduler scheduler) {
         schedulerSubmission.replace(scheduler.schedule(() -> runIfUnclaimed(spareSubmission)));
         warnIfTaskWaitsTooLong(scheduler);
         return this;
     }
 
-    /**
-     * Queues the task on {@code boundedElastic()}. If that scheduler rejects the task or does not start it promptly,
-     * queues the task on the given pool of spare threads.
-     */
     QueuedLockHolderTask scheduleOnElasticOrSpare(SpareThreadPool spare) {
-        // Capture the caller's thread-locals and class loader now, because the fallback to a spare thread may be
-        // started by the timer thread, which does not have them.
+        // Capture the thread-locals and class loader now, because the timer thread may start the fallback.
         Runnable inContext = SpareThreadPool.captureThreadContext(() -> runIfUnclaimed(schedulerSubmission));
         Runnable fallBack = () -> {
             spareSubmission.replace(spare.submitWithoutHooks(inContext));
@@ -99,11 +79,8 @@ final class QueuedLockHolderTask implements Disposable {
     }
 
     /**
-     * Runs the task, unless it has already been started or disposed of.
-     *
-     * <p>The task may be queued in both {@code boundedElastic} and the library's fallback pool. Only the unused copy,
-     * {@code inOtherQueue}, is disposed of. Disposing of the running copy would make {@code boundedElastic} treat this
-     * thread as idle and queue more tasks on it.
+     * Disposes of the unused copy only. Disposing of the running one would make {@code boundedElastic()} treat this
+     * thread as idle, and queue more tasks on it.
      */
     private void runIfUnclaimed(Disposable inOtherQueue) {
         if (!tryClaim(inOtherQueue)) {
@@ -141,9 +118,8 @@ final class QueuedLockHolderTask implements Disposable {
     }
 
     /**
-     * Schedules the next check of whether this task is still waiting for a thread. The check logs a warning once the
-     * task has waited 5 seconds, which allows for a harmless burst. It warns sooner if the scheduler seems stuck, that
-     * is, has started no lock holder's task for 1 second.
+     * Warns once the task has waited 5 seconds, which allows for a harmless burst. Warns sooner if the scheduler seems
+     * stuck, because it has started no lock holder's waiting task for 1 second.
      */
     private void scheduleBacklogCheck(Scheduler scheduler, SchedulerBacklogMonitor waitingIn, int checkNumber,
             int checksSinceProgress) {
@@ -174,10 +150,7 @@ final class QueuedLockHolderTask implements Disposable {
         timer.replace(deadline::unset);
     }
 
-    /**
-     * Counts the lock holders' tasks that have started on one scheduler, which shows whether the scheduler's queue is
-     * moving. Also logs a rate-limited warning when such a task waits too long for a thread.
-     */
+    /** Counts the waiting tasks that one scheduler has started, which shows whether its queue is moving. */
     private static final class SchedulerBacklogMonitor {
 
         private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");

@@ -5,11 +5,7 @@ import io.redislock.reactor.RedisLock;
 import java.util.Optional;
 import reactor.core.publisher.Mono;
 
-/**
- * Adapts a single {@link RedisLock} to {@link LockProtectingWork}, the interface through which the library checks and
- * releases the lock of running application code. It calls only public methods, because the {@code RedisLock} may be a
- * decorator or a mock.
- */
+/** Calls only public methods of the {@link RedisLock}, because it may be a decorator or a mock. */
 public record SingleLockGuard(RedisLock handle) implements LockProtectingWork {
 
     @Override

@@ -16,22 +16,16 @@ import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
 
 /**
- * A thread pool for tasks that hold a lock and cannot wait for a thread of their usual scheduler. It starts as many
- * threads as the queued tasks need, up to a limit, and never rejects a task. A thread ends soon after the queue is
- * empty, so the pool does not have to be closed.
+ * A thread pool for tasks that hold a lock and cannot wait for their usual scheduler. It grows up to a limit, and never
+ * rejects a task. Idle threads end soon, so the pool need not be closed.
  *
- * <p>Threads are started one at a time: each thread that takes a task starts or wakes the next thread. The reason is
- * that tasks may be submitted by the timer thread or an event loop, which must not be held up by starting hundreds of
- * threads.
+ * <p>Each thread that takes a task starts or wakes the next thread, because the submitter may be the timer or an event
+ * loop, which must not be held up by starting hundreds of threads.
  */
 final class SpareThreadPool implements Scheduler {
 
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
-    /**
-     * How long an idle thread waits for a new task before it ends. A blocking function under a lock may make several
-     * lock calls in a row, each of which needs a thread of this pool. Without the wait, each call would start a new
-     * thread.
-     */
+    /** A blocking function may make several calls in a row, which would otherwise each start a new thread. */
     private static final Duration KEEP_ALIVE_TIME = Duration.ofMillis(100);
     private static final Duration THREAD_START_RETRY_DELAY = Duration.ofSeconds(1);
 
@@ -68,10 +62,7 @@ final class SpareThreadPool implements Scheduler {
         return submitWithoutHooks(captureThreadContext(task));
     }
 
-    /**
-     * Queues a task without applying the application's schedule hooks, unlike {@link #schedule}. Disposing the result
-     * removes the task from the queue, but never interrupts a task that has started.
-     */
+    /** Disposing the result removes the task from the queue, but never interrupts a task that has started. */
     Disposable submitWithoutHooks(Runnable task) {
         synchronized (this) {
             queue.add(task);
@@ -99,8 +90,7 @@ final class SpareThreadPool implements Scheduler {
         try {
             factory.newThread(this::runWorkerLoop).start();
         } catch (OutOfMemoryError noMoreThreads) {
-            // The JVM cannot create another thread. The tasks stay queued, as they do when the pool is at its limit,
-            // and the start is tried again later.
+            // The tasks stay queued, as they do when the pool is at its limit.
             synchronized (this) {
                 threadStarting = false;
                 threadCount--;
@@ -137,9 +127,8 @@ final class SpareThreadPool implements Scheduler {
     }
 
     /**
-     * Removes the current thread from the pool, unless a task is queued. A task can arrive just after this thread has
-     * stopped waiting for work. If the pool is at its limit, no new thread is started for that task, so this thread
-     * must stay and run it.
+     * A task can arrive just after this thread has stopped waiting. If the pool is at its limit, no new thread is
+     * started for that task, so this thread must stay and run it.
      */
     private synchronized boolean tryRetireThread() {
         if (!queue.isEmpty()) {
@@ -150,7 +139,7 @@ final class SpareThreadPool implements Scheduler {
     }
 
     private synchronized @Nullable Runnable pollTask(boolean woken) {
-        // Clear any interrupt that is left from the previous task, so that it does not affect the next task.
+        // Clear any interrupt that is left from the previous task.
         Thread.interrupted();
         if (woken) {
             threadStarting = false;

@@ -15,22 +15,21 @@ import reactor.core.publisher.Operators;
 import reactor.util.context.Context;
 
 /**
- * One subscription to a {@link GuardedWorkOperator}. It acquires the lock, runs the work (the application's publisher),
- * releases the lock, and then signals the outcome to the caller.
+ * One subscription to a {@link GuardedWorkOperator}. It acquires the lock, runs the work, releases the lock, and then
+ * signals the outcome.
  *
- * <p>The work may run synchronously inside a call of {@code subscribe}, {@code request} or {@code cancel}. The lock
- * must stay held until such a call returns. A {@link WorkScope} therefore counts the calls in progress, and delays the
- * release until none is left.
+ * <p>The work may run synchronously inside {@code subscribe}, {@code request} or {@code cancel}, and the lock must stay
+ * held until that method returns. The {@link WorkScope} therefore counts each of them as running work.
  *
- * <p>Reactor's {@code usingWhen} cannot be used instead, for three reasons:
+ * <p>Reactor's {@code usingWhen} cannot be used instead:
  * <ul>
- * <li>On a cancel, it releases the lock first, and only then cancels the work.
+ * <li>On a cancel, it releases the lock before it cancels the work.
  * <li>It cannot cancel work that emits synchronously, because it holds a cancel back until its first {@code request} to
  *     the work has returned.
  * <li>After a fatal error, such as a {@code LinkageError}, it neither releases the lock nor signals the caller.
  * </ul>
  *
- * <p>This object's monitor guards only its fields. The application's code never runs under the monitor.
+ * <p>The monitor guards only this object's fields. The application's code never runs under it.
  */
 final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
 
@@ -43,16 +42,12 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
 
     private @Nullable Subscription acquisitionSubscription;
     private @Nullable Subscription workSubscription;
-    /** The caller's demand so far, which is passed on to the work once the work has been subscribed to. */
     private long requested;
     private @Nullable LockProtectingWork lock;
-    /**
-     * Whether the work runs to its end although the caller has cancelled. The value does not change after the lock has
-     * been acquired.
-     */
+    /** Does not change after the lock has been acquired. */
     private boolean finishOnCancel;
     private volatile boolean cancelled;
-    /** Whether the work has ended or was aborted, so that its outcome is fixed and its further signals are ignored. */
+    /** Whether the work has ended or was aborted, so that its further signals are ignored. */
     private volatile boolean outcomeSettled;
     private boolean signalled;
     private @Nullable T value;
@@ -61,10 +56,10 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
     private @Nullable Thread completedOn;
 
     /**
-     * Creates the subscriber for one call that runs the application's publisher under a lock.
+     * Creates the subscriber.
      *
-     * @param singleValued whether that publisher is a {@code Mono}. If so, it counts as finished as soon as it emits
-     *     its value, and the caller gets the value only after the lock has been released.
+     * @param singleValued whether the work is a {@code Mono}, which counts as finished as soon as it emits its value.
+     *     The caller gets that value only after the release.
      */
     WorkSubscriber(CoreSubscriber<? super T> actual, Function<? super L, ? extends Publisher<? extends T>> work,
             boolean singleValued, boolean finishOnCancel) {
@@ -89,8 +84,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
             wanted = !cancelled;
             scope.begin(guard, this::releaseAndSignalOutcome);
             if (finishOnCancel) {
-                // The work will continue after a cancel, so the locks of enclosing calls must stay held until it ends.
-                // Record this inside the monitor, so that a concurrent cancel cannot release those locks first.
+                // Mark this inside the monitor, so that a concurrent cancel cannot release the outer locks first.
                 scope.markFinishOnCancel();
             }
         }
@@ -100,8 +94,8 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
         }
         runCountedAsRunningWork(() -> {
             scope.markLocksInUse();
-            // Subscribe to the loss of the lock before the work is called. Otherwise a subscriber to lost() inside the
-            // work would be notified first, and could delay the cancellation of the work.
+            // Subscribe before the work is called. Otherwise a subscriber to lost() inside the work would be notified
+            // first, and could delay the work's cancellation.
             guard.lost().subscribe(loss -> abortWorkAndSignalLoss(requireProtectingLock().createLossError(loss)),
                     this::abortWorkAndSignalLoss);
             Flux.<T>defer(() -> createWorkPublisher(acquired)).contextWrite(scope::contextForWork).subscribe(this);
@@ -198,8 +192,8 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
     }
 
     /**
-     * Ends the work with its error. An error that arrives after the work was aborted is ignored, because it is only the
-     * work's reaction to being cancelled, such as an {@code InterruptedException}.
+     * Ignores an error that follows an abort, because it is only the work's reaction to the cancel, such as an
+     * {@code InterruptedException}.
      */
     @Override
     public void onError(Throwable failure) {
@@ -232,10 +226,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
         return true;
     }
 
-    /**
-     * Cancels the work, and records the given error, if any, as its outcome. Returns false if the work had already
-     * ended or been aborted.
-     */
+    /** Returns false if the work had already ended or been aborted. */
     private boolean tryAbortWork(@Nullable Throwable reason) {
         scope.deferReleaseOfEnclosingLocks();
         if (!trySettleOutcome(null, reason, null)) {
@@ -252,8 +243,8 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
     private void abortWorkAndSignalLoss(Throwable loss) {
         tryAbortWork(loss);
         if (scope.isRunning()) {
-            // The caller normally gets its error after the release, which waits until the application's code has
-            // stopped. That code is still running and may never stop, so report the lost lock now.
+            // The error normally follows the release, but that waits for work that may never stop. So report the loss
+            // now.
             signalOutcomeOnce(loss);
         }
     }
@@ -267,10 +258,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
     }
 
     /**
-     * Signals the outcome of the call to the caller, unless it has been signalled before or the caller has cancelled.
-     *
-     * @param lockFailure the error from acquiring, losing or releasing the lock, if any; it is signalled in place of
-     *     the work's result, but an error of the work takes precedence
+     * An error from acquiring, losing or releasing the lock replaces the work's result, but not the work's own error.
      */
     private void signalOutcomeOnce(@Nullable Throwable lockFailure) {
         synchronized (this) {
@@ -304,10 +292,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
         LOG.warn("The work under the lock " + WireText.shown(key) + " failed after its call was cancelled", failure);
     }
 
-    /**
-     * Subscribes to the acquisition and starts the work. It accepts a lock that arrives even after the caller has
-     * cancelled, so that the lock is released.
-     */
+    /** Accepts a lock that arrives even after a cancel, so that the lock is released. */
     private final class AcquiredLockSubscriber implements CoreSubscriber<L> {
 
         private final Context context = scope.contextForAcquisition(actual.currentContext());
