@@ -7,20 +7,15 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 
 /**
- * An operator that delivers the value, error or completion of a {@code Mono} through an executor, which may run the
- * delivery on the current thread. Unlike {@code publishOn}, it delivers the signal even after a cancel, so it cannot
- * drop an acquired lock.
+ * Delivers the signal of a {@code Mono} through an executor, which may run it on the current thread. Unlike
+ * {@code publishOn}, it delivers even after a cancel, so it cannot drop an acquired lock. The executor must never
+ * reject a task, or the signal would be lost.
  */
 public final class MonoLosslessPublishOn<T> extends Mono<T> {
 
     private final Mono<? extends T> source;
     private final Executor executor;
 
-    /**
-     * Creates the operator.
-     *
-     * @param executor delivers the source's signal; must never reject a task, or the signal would be lost
-     */
     public MonoLosslessPublishOn(Mono<? extends T> source, Executor executor) {
         this.source = source;
         this.executor = executor;

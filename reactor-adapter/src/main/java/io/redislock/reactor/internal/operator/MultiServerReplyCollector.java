@@ -6,16 +6,15 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 
-/** Collects the replies of several servers, but waits only a limited time for the rest once the first has replied. */
+/** Keeps a slow server from holding up the replies of the others for long. */
 public final class MultiServerReplyCollector {
 
     private MultiServerReplyCollector() {
     }
 
     /**
-     * Subscribes to all sources, and emits the list of their values once all have terminated, or once the grace period
-     * has passed since the first value. Errors are ignored. No source is ever cancelled, so the side effects of a late
-     * source still happen.
+     * Emits the sources' values once all have terminated, or once the grace period has passed since the first value.
+     * Errors are ignored. No source is ever cancelled, so the side effects of a late source still happen.
      */
     public static <T> Mono<List<T>> collectWithGracePeriod(List<Mono<T>> sources, Duration gracePeriod,
             Scheduler timers) {
