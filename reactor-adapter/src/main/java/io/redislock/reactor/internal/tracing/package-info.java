@@ -1,10 +1,9 @@
 /**
- * Keeps each call in its own trace when the application runs under a tracing agent. The only class,
- * {@code CallerTracingContext}, captures the caller's trace and restores it for the steps of that call.
+ * Keeps each call in its own trace under a tracing agent.
  *
- * <p>Two other measures complete this. No task of the library's timers and pools inherits a trace
- * ({@code OnDemandThreadScheduler}). And every public publisher passes through Reactor's assembly hooks
- * ({@code AssemblyHookApplyingMono}), so that a tracing agent restores the subscriber's own trace for each signal.
+ * <p>Two other measures complete {@code CallerTracingContext}. No task of the library's timers and pools inherits a
+ * trace ({@code OnDemandThreadScheduler}). And every public publisher passes through Reactor's assembly hooks
+ * ({@code AssemblyHookApplyingMono}), so that an agent restores the subscriber's own trace for each signal.
  */
 @NullMarked
 package io.redislock.reactor.internal.tracing;
