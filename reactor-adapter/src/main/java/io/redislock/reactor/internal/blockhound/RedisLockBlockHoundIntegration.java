@@ -6,8 +6,7 @@ import reactor.blockhound.BlockHound;
 import reactor.blockhound.integration.BlockHoundIntegration;
 
 /**
- * Makes BlockHound tolerate the in-process locks that the library takes on threads that must not block. BlockHound
- * loads this class if the application uses BlockHound.
+ * Makes BlockHound tolerate the in-process locks that the library takes on threads that must not block.
  *
  * <p>Each of these locks is held for a few instructions, like a monitor. Unlike a monitor, it parks a thread that has
  * to wait, so BlockHound would report a blocking call whenever two threads contend for it. BlockHound's error would
@@ -21,8 +20,7 @@ public final class RedisLockBlockHoundIntegration implements BlockHoundIntegrati
         // exemption cannot hide a blocking call in a task.
         List.of("schedule", "cancel", "endIfIdle")
                 .forEach(method -> builder.allowBlockingCallsInside(OnDemandThreadScheduler.class.getName(), method));
-        // Allow these Lettuce and Netty methods to block. They can wait briefly for an in-process Java lock while the
-        // library opens, uses or closes a connection.
+        // These methods can wait briefly for an in-process lock while the library opens, uses or closes a connection.
         builder.allowBlockingCallsInside("io.lettuce.core.protocol.SharedLock", "incrementWriters")
                 .allowBlockingCallsInside("io.lettuce.core.protocol.SharedLock", "doExclusive")
                 .allowBlockingCallsInside("io.lettuce.core.internal.AbstractInvocationHandler$MethodTranslator", "of")

@@ -1,7 +1,4 @@
-/**
- * Registers the exemptions that BlockHound needs for this library. BlockHound finds the only class,
- * {@code RedisLockBlockHoundIntegration}, through {@code META-INF/services}.
- */
+/** The exemptions that this library needs from BlockHound, which finds them through {@code META-INF/services}. */
 @NullMarked
 package io.redislock.reactor.internal.blockhound;
 
