@@ -26,9 +26,8 @@ final class NonInterruptingTimerTask implements Disposable {
     }
 
     /**
-     * Schedules the task, and drops it silently if the scheduler rejects it. A rejection happens only in tests, when
-     * the Reactor scheduler has just been disposed. That scheduler would also have dropped the task if it had been
-     * scheduled a moment earlier, so there is no point in reporting the rejection.
+     * Drops a rejected task silently. A rejection happens only in tests, when the scheduler has just been disposed,
+     * which would also have dropped a task that was scheduled a moment earlier.
      */
     private static Disposable schedule(Scheduler scheduler, Runnable task, Duration delay) {
         try {

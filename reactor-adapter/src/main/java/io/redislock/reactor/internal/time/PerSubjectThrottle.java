@@ -21,10 +21,6 @@ public final class PerSubjectThrottle {
         this.maxSubjects = maxSubjects;
     }
 
-    /**
-     * Returns whether the throttled action, such as logging a warning, may be done now for {@code subject}, such as a
-     * lock's key. After a result of true, the same subject gets false until the configured interval has passed.
-     */
     public synchronized boolean tryAcquire(String subject) {
         long now = time.nanoTime();
         lastAllowedNanos.values().removeIf(then -> now - then >= intervalNanos);

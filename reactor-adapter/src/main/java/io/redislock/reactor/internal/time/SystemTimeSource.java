@@ -4,7 +4,7 @@ import io.redislock.reactor.internal.thread.InlineOrOffloadExecutor;
 import io.redislock.reactor.internal.thread.LibraryThreads;
 import reactor.core.scheduler.Scheduler;
 
-/** The time source for production, which uses the system's clocks and the {@link LibraryThreads}. */
+/** The time source for production. */
 record SystemTimeSource(boolean usesExpiryTimer) implements TimeSource {
 
     @Override

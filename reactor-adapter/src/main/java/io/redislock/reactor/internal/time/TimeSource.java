@@ -13,77 +13,57 @@ import reactor.util.retry.Retry;
 import reactor.util.retry.RetryBackoffSpec;
 
 /**
- * Supplies the library's clocks, timers, threads and randomness. The simulation tests replace all of these, so that a
- * random seed determines everything that happens in a run.
+ * Supplies the library's clocks, timers, threads and randomness, all of which the simulation replaces.
  *
- * <p>In production, timers run on the library's own threads. When a timer produces a result for the application, such
- * as a timeout error, another thread delivers that result. The time sources for tests deliver results without switching
- * threads.
+ * <p>In production, timers run on the library's own threads, and another thread delivers their signals to the
+ * application. The time sources for tests deliver signals without switching threads.
  */
 public interface TimeSource extends LeaseClock {
 
-    /** The time source for production, which uses the system's clocks and the library's own threads. */
     TimeSource SYSTEM = new SystemTimeSource(false);
 
-    /**
-     * Returns a time source that combines a test's clock with Reactor's timers. A clock that is already a time source
-     * is returned unchanged.
-     */
+    /** Combines a test's clock with Reactor's timers, unless it is already a time source. */
     static TimeSource of(LeaseClock clock) {
         return clock instanceof TimeSource time ? time : new ReactorSchedulerTimeSource(clock);
     }
 
     /**
-     * Returns the scheduler that runs the library's renewals, retries and timeouts. Never run application code on it,
-     * because slow code would delay the renewals of all locks.
-     *
-     * <p>Call this method for each use instead of storing the result, because a test may switch Reactor to a
-     * virtual-time scheduler at any moment.
+     * Never run the application's code on this scheduler, because slow code would delay the renewals of all locks. Do
+     * not store the result, because a test may switch Reactor to virtual time at any moment.
      */
     Scheduler timerScheduler();
 
     /**
-     * Returns a time source with the same clocks, whose timer is reserved for the ends of leases. The end of a lease
-     * must not be delayed by a backlog of timeouts on the ordinary timer.
+     * Returns the same clocks with a timer for the ends of leases, which must not wait behind a backlog of timeouts.
      */
     default TimeSource withExpiryTimer() {
         return this;
     }
 
-    /**
-     * Schedules the task that announces the loss of a lock, to run as soon as possible. The task is not run directly,
-     * because the caller may hold a monitor.
-     */
+    /** The announcement is not run directly, because the caller may hold a monitor. */
     default void scheduleLossAnnouncement(Runnable announcement) {
         withExpiryTimer().timerScheduler().schedule(announcement);
     }
 
-    /**
-     * Returns the executor that runs the application's code, such as subscribers and listeners. The executor decides
-     * whether that code may run on the current thread or must move to another thread.
-     */
+    /** The executor decides whether subscribers and listeners may run on the current thread or must move to another. */
     default InlineOrOffloadExecutor applicationCodeExecutor() {
         return ReactorSchedulerTimeSource.CURRENT_THREAD;
     }
 
-    /** Returns a source of random numbers, which only the calling thread may use. */
+    /** The result must stay on the calling thread. */
     default Random random() {
         return ThreadLocalRandom.current();
     }
 
     /**
-     * Returns the {@code Retry} to use for the given backoff, which by default is the backoff itself. The simulation
-     * tests override this method to draw the jitter from their seeded random numbers, because Reactor's own jitter is
-     * not reproducible. The backoff's scheduler must already be set.
+     * The simulation overrides this to draw the jitter from its seed, because Reactor's own is not reproducible. The
+     * backoff's scheduler must already be set.
      */
     default Retry withJitterSource(RetryBackoffSpec backoff) {
         return backoff;
     }
 
-    /**
-     * Runs a task on the timer after a delay. Disposing the result cancels the task, but never interrupts it once it
-     * has started.
-     */
+    /** Disposing the result cancels the task, but never interrupts it once it has started. */
     default Disposable schedule(Runnable task, Duration delay) {
         return new NonInterruptingTimerTask(timerScheduler(), task, delay);
     }
@@ -94,7 +74,7 @@ public interface TimeSource extends LeaseClock {
         return () -> timeout.minusNanos(nanoTime() - startNanos);
     }
 
-    /** Returns a {@code Mono} that emits zero on the timer's thread after the delay. */
+    /** Emits on the timer's thread. */
     default Mono<Long> delay(Duration delay) {
         return Mono.create(sink -> sink.onCancel(schedule(() -> sink.success(0L), delay)));
     }
