@@ -20,15 +20,10 @@ import reactor.core.scheduler.Scheduler;
 import reactor.util.context.ContextView;
 
 /**
- * One call of {@code acquire} or {@code acquireOrFail}. It starts a {@link Waiter}, which waits for the lock and
- * obtains a lease on the key. It then wraps that lease in the {@link RedisLock} that the application receives.
+ * One call of {@code acquire} or {@code acquireOrFail}. It starts a {@link Waiter}, and wraps the granted lease in a
+ * handle. A reentrant call that shares an outer call's lease never starts its waiter.
  *
- * <p>Automatic renewal of the lease starts before the {@code RedisLock} is delivered, because a busy scheduler may
- * delay the delivery. A reentrant call that shares the lease of the outer call has nothing to wait for, so its
- * {@code Waiter} is never started.
- *
- * @param scheduler the scheduler on which the application wants to receive results, or {@code null} if it has
- *     configured none
+ * <p>Renewal starts before the handle is delivered, because a busy scheduler may delay the delivery.
  */
 record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus engine, ShutdownPhaseTracker shutdown,
         LockTable table, LockOptions options, Waiter waiter,
@@ -83,11 +78,8 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
     }
 
     /**
-     * Emits the lock of a reentrant call. If the library is shutting down and rejects the call, releases the lock and
-     * fails instead.
-     *
-     * <p>The call must already be registered as a holder. That way, a concurrent shutdown either sees the holder and
-     * waits for it, or is detected here.
+     * The reentrant call must already be registered as a holder. That way, a concurrent shutdown either sees the holder
+     * and waits for it, or is detected here.
      */
     private Mono<RedisLock> emitUnlessClosing(RedisLock joined, boolean nested, ContextView context) {
         if (!shutdown.mustRejectAcquisition(nested)) {
@@ -98,13 +90,9 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
     }
 
     /**
-     * Lets an elected leader's jobs finish during a shutdown. A job is a lock call, such as {@code withLock}, that the
-     * application makes inside {@code whileLeader}.
-     * <ul>
-     * <li>If the job gets its lock, this method marks the lock so that a shutdown waits for the job to finish.
-     * <li>If a shutdown rejects the job, this method delays the error until the leadership has ended. An immediate
-     *     error would fail the leader's whole pipeline, and so cancel the jobs that are still running.
-     * </ul>
+     * Lets a leader's jobs, the calls nested in {@code whileLeader}, finish during a shutdown. A job's lock is marked
+     * so that the shutdown waits for it. If the shutdown rejects a job, the error is delayed until the term has ended,
+     * because it would fail the leader's whole pipeline, and so cancel the jobs that are still running.
      */
     private Mono<RedisLock> coordinateLeaderJobWithShutdown(Mono<RedisLock> lock, WorkScope term,
             CallContext.@Nullable MultiKeyCallbacks multiKeyPart, ContextView context) {
@@ -112,10 +100,8 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
                 error -> error instanceof LockUnavailableException && shutdown.mustRejectAcquisition(false), error -> {
                     Mono<RedisLock> rejection = shutdown.failAfterLeaderTerm(term, error);
                     if (multiKeyPart != null) {
-                        // A shutdown has rejected one key of a call that needs several, such as withLocks. The call
-                        // runs inside whileLeader, so its error is held back until the leadership ends, to let the
-                        // leader's other work finish. Release the call's other keys now. Otherwise the call would keep
-                        // them until its error arrives, and hold up the shutdown.
+                        // Release the call's other keys now, or they would hold up the shutdown until the delayed error
+                        // arrives.
                         multiKeyPart.releaseAllAndAbort(rejection);
                     }
                     return UsingWhenLocksToRelease.abortEnclosingAcquisitionsNow(context, rejection);

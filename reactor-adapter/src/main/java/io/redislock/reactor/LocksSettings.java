@@ -10,10 +10,8 @@ import reactor.core.scheduler.Scheduler;
 import reactor.util.Loggers;
 
 /**
- * The settings that the builder has collected for a {@code ReactiveRedisLocks}, except those for connecting to Redis.
+ * The builder's settings, except those for connecting to Redis.
  *
- * @param scheduler the scheduler on which the application wants to receive results, or {@code null} if it has
- *     configured none
  * @param maxPending how many calls may wait for a lock or for Redis at a time, or {@code null} to derive that limit
  *     from the heap
  */
@@ -22,12 +20,9 @@ record LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> 
         @Nullable Integer maxPending, String instanceName) {
 
     /**
-     * The default time for which Redis keeps a key's last fencing token.
-     *
-     * <p>Fencing tokens must always increase. Redis normally takes a new token from its clock, but that clock can be
-     * behind, for example on a new primary after a failover. While Redis still has the last token, it makes sure that
-     * the new token is greater anyway. Once the last token has expired, only the clock counts. Keeping the token for a
-     * day gives the clock time to catch up.
+     * How long Redis keeps a key's last fencing token. A new token normally comes from Redis's clock, which can be
+     * behind, for example after a failover. While the last token is kept, Redis makes the new one greater anyway. A day
+     * gives the clock time to catch up.
      */
     static final Duration DEFAULT_FENCING_RETENTION = Duration.ofHours(24);
     static final Duration DEFAULT_CLOSE_TIMEOUT = Duration.ofSeconds(5);

@@ -33,9 +33,8 @@ internal fun <T> lockstepFlow(producer: suspend (FlowCollector<T>) -> Unit): Flo
                         }
                         elements.close(null)
                     } catch (failure: Throwable) {
-                        // The failure is passed to the collector through the channel. If this child coroutine failed
-                        // instead, it would cancel the collector inside emit, where the `catch` operator does not
-                        // handle the failure.
+                        // If this child coroutine failed instead of closing the channel, it would cancel the collector
+                        // inside emit, where the `catch` operator does not handle the failure.
                         if (isActive) elements.close(failure) else throw failure
                     }
                 }

@@ -6,9 +6,8 @@ import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.SharedFlow
 
 /**
- * Logs a warning if a block under a lock has returned unfinished work, such as a `Flow` or an incomplete `Deferred`,
- * instead of awaiting it. Call this after the block's child coroutines have ended, so that the `Deferred` of a child is
- * complete. A `SharedFlow` causes no warning, because collecting it starts no work.
+ * Call this after the block's child coroutines have ended, so that the `Deferred` of a child is complete. A
+ * `SharedFlow` causes no warning, because collecting it starts no work.
  *
  * @param block the application's own lambda, whose class identifies the place in the code for the warning
  */
