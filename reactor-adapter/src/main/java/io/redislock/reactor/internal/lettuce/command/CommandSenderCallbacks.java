@@ -1,26 +1,23 @@
 package io.redislock.reactor.internal.lettuce.command;
 
 /**
- * The methods that a {@link StoreCommand} calls on the {@code Outbox}, the object that sends a connection's commands.
- * This interface exists because {@code Outbox} is in the connection package, on which this package must not depend.
+ * What a {@link StoreCommand} needs from the {@code Outbox} that sends it. {@code Outbox} is in the connection package,
+ * on which this package must not depend.
  */
 public interface CommandSenderCallbacks {
 
-    /** Reports that a command is being encoded. This is called only on the event loop of the connection. */
+    /** This is called only on the connection's event loop. */
     void onCommandEncoding();
 
-    /** Reports that a command that was handed to the {@code Outbox} for sending has ended, successfully or not. */
+    /** Reports that a command that was handed to the {@code Outbox} has ended, successfully or not. */
     void onCommandEnded();
 
     /**
-     * Schedules {@code task} on the connection's event loop.
+     * Schedules the task on the connection's event loop. If the caller runs on any event loop, the task starts only
+     * after the caller has returned control to that loop.
      *
-     * <p>If the caller itself runs on any event loop, {@code task} starts only after the caller has returned control to
-     * that loop. So {@code task} cannot run in parallel with the code that follows this call.
-     *
-     * @param fromAnyThread true to accept calls from any thread; false to accept only calls from event loop threads
-     * @return true if {@code task} was scheduled. False if the call came from a thread that is not accepted, or if the
-     *     event loop is unknown or shut down.
+     * @param fromAnyThread whether to accept a call from a thread that is not an event loop
+     * @return false if the calling thread is not accepted, or the event loop is unknown or shut down
      * @see io.redislock.reactor.internal.store.LockStore#afterwards
      */
     boolean tryRunOnEventLoop(boolean fromAnyThread, Runnable task);

@@ -11,18 +11,14 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import org.jspecify.annotations.Nullable;
 
-/**
- * The commands that delete a key only if it has a given value. They release a lock in a fraction of the server time
- * that the release script takes.
- */
-// The deprecation warning is suppressed because this enum cannot avoid it. Lettuce has deprecated
-// ProtocolKeyword.name(), and every enum implements that method automatically, through Enum.name().
+/** The commands that delete a key only if it has a given value. */
+// Lettuce has deprecated ProtocolKeyword.name(), which every enum implements.
 @SuppressWarnings("deprecation")
 public enum ConditionalDeleteCommand implements ProtocolKeyword {
 
-    /** The conditional delete of Redis 8.4 and later. */
+    /** Redis 8.4 and later. */
     DELEX,
-    /** The conditional delete of Valkey 9 and later. */
+    /** Valkey 9 and later. */
     DELIFEQ;
 
     private final byte[] bytes = name().getBytes(StandardCharsets.US_ASCII);
@@ -32,17 +28,14 @@ public enum ConditionalDeleteCommand implements ProtocolKeyword {
         return bytes;
     }
 
-    /**
-     * Creates a request that tests whether the server knows this command and the user may run it. The request deletes
-     * nothing, because it names an owner value that no lock has.
-     */
+    /** Tests whether the server knows this command and the ACL allows it. No lock has the probe's owner value. */
     public StoreRequest<Long> createProbeRequest(String key) {
         return new StoreRequest.Plain<>(this, key, ReplyType.INTEGER, arguments(key, "redislock:no-owner-7f3a9c51"));
     }
 
     /**
-     * Creates a request that releases a lock with this command. It has the same results as {@link LockScript#RELEASE},
-     * and falls back to that script if the server does not accept the command.
+     * The request has the same results as {@link LockScript#RELEASE}, and falls back to that script if the server does
+     * not accept the command.
      */
     public StoreRequest<Long> createReleaseRequest(String key, String value) {
         return new ReleaseRequestWithScriptFallback(key, value);
@@ -54,11 +47,7 @@ public enum ConditionalDeleteCommand implements ProtocolKeyword {
 
     private final class ReleaseRequestWithScriptFallback extends StoreRequest<Long> {
 
-        /**
-         * The error message that the library makes up when a conditional delete has deleted nothing. Redis replies 0
-         * both for an absent key and for a key with another owner. On seeing this message, the library sends a GET to
-         * tell the two cases apart.
-         */
+        /** Stands for the reply 0, which means an absent key or another owner. A GET then tells the two apart. */
         private static final String NOT_DELETED = "The key was not deleted";
 
         private final String value;
@@ -103,10 +92,7 @@ public enum ConditionalDeleteCommand implements ProtocolKeyword {
         }
     }
 
-    /**
-     * Decodes the GET that follows a conditional delete which deleted nothing. The result says why the delete failed: 0
-     * means that the key was absent, and -1 means that it had another owner.
-     */
+    /** Infers from that GET what the delete found: an absent key (0) or another owner (-1). */
     private static final class AbsentOrOtherOwnerOutput extends CommandOutput<String, String, Long> {
 
         private final String releasedOwner;
@@ -118,12 +104,8 @@ public enum ConditionalDeleteCommand implements ProtocolKeyword {
 
         @Override
         public void set(@Nullable ByteBuffer holder) {
-            // A conditional delete has deleted nothing, and a later GET has now read the key. Infer from the GET's
-            // reply what the delete found:
-            // - No value: assume that the key was absent (0).
-            // - A value that this process wrote: also assume that the key was absent (0). A waiter in this process may
-            //   have acquired the free key between the delete and the GET.
-            // - Any other value: assume that the key had another owner (-1).
+            // A value of this process counts as absent, because a local waiter may have acquired the free key between
+            // the delete and the GET.
             output = holder == null || OwnerTokens.hasSiblingOf(releasedOwner, codec.decodeValue(holder)) ? 0L : -1L;
         }
     }

@@ -19,10 +19,7 @@ public final class LettuceReactiveApiShim {
     private LettuceReactiveApiShim() {
     }
 
-    /**
-     * Throws a {@link LinkageError} if Lettuce lacks a method that this class calls. The check only creates method
-     * references, which makes the JVM look the methods up without calling them, so it needs no connection.
-     */
+    /** Throws a {@link LinkageError} if Lettuce lacks a method that this class calls. */
     public static void verifyMethodsExist() {
         LettuceReactiveApiShim.<StatefulRedisConnection<?, ?>>requireMethodLinks(StatefulRedisConnection::reactive);
         LettuceReactiveApiShim.<StatefulRedisPubSubConnection<?, ?>>requireMethodLinks(
@@ -31,14 +28,10 @@ public final class LettuceReactiveApiShim {
     }
 
     private static <T> void requireMethodLinks(Function<T, ?> method) {
-        // There is nothing to do. The JVM has already checked that the method exists, when the caller created the
-        // method reference that it passes here.
+        // The JVM looked the method up when the caller created the reference to it.
     }
 
-    /**
-     * Returns Lettuce's reactive commands for a connection. Lettuce may silently resend them after a reconnect, so use
-     * them only where it does not matter how often a command was sent.
-     */
+    /** Lettuce may silently resend these commands after a reconnect, so use them only where that does not matter. */
     public static RedisReactiveCommands<String, String> commandsOf(StatefulRedisConnection<String, String> connection) {
         return connection.reactive();
     }
@@ -48,7 +41,6 @@ public final class LettuceReactiveApiShim {
         return connection.reactive();
     }
 
-    /** Returns a {@code Mono} that looks up the current trace in its subscriber's Reactor context. */
     public static Mono<TraceContext> traceContext(TraceContextProvider provider) {
         return provider.getTraceContextLater();
     }

@@ -20,10 +20,8 @@ public final class PublishingScript {
     private final String sha1;
 
     /**
-     * Builds a Lua script that runs {@code body} and then, if {@code body} reports a change, publishes a message.
-     *
-     * @param command PUBLISH or SPUBLISH. The name is written into the script instead of being passed as an argument,
-     *     because some proxies accept only literal command names.
+     * The command, PUBLISH or SPUBLISH, is written into the script instead of being passed as an argument, because some
+     * proxies accept only literal command names.
      */
     public PublishingScript(String body, String command) {
         this.source = "local function change()\n" + body + "\nend\nlocal reply = change()\n"
@@ -41,11 +39,8 @@ public final class PublishingScript {
     }
 
     /**
-     * A request to run a script that changes a lock and publishes a message to the lock's waiters. If Redis replies
-     * with an unrecognized error, this request sends the same script once more.
-     *
-     * <p>The second try keeps a brief fault from being mistaken for a server that forbids publishing from scripts.
-     * After that mistake, the library would stop publishing, and the waiters would get no messages.
+     * Sends the script once more after an unrecognized error. Otherwise a brief fault would be mistaken for a server
+     * that forbids publishing from scripts, and the library would stop publishing.
      */
     private final class ScriptRequestWithOneRetry<R> extends StoreRequest.Script<R> {
 

@@ -10,15 +10,12 @@ import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/**
- * The type of a command's reply, as a factory of the Lettuce outputs that decode it. Each command needs a new output.
- */
+/** Creates the Lettuce outputs that decode one type of reply. Each command needs a new output. */
 public interface ReplyType<R> {
 
     ReplyType<Long> INTEGER = () -> new IntegerOutput<>(StringCodec.UTF8);
     ReplyType<String> STATUS = () -> new StatusOutput<>(StringCodec.UTF8);
 
-    /** A reply that is a string or nil, like that of GET. */
     ReplyType<Optional<String>> VALUE = () -> new CommandOutput<>(StringCodec.UTF8, Optional.empty()) {
         @Override
         public void set(@Nullable ByteBuffer value) {
@@ -27,9 +24,8 @@ public interface ReplyType<R> {
     };
 
     /**
-     * A reply that is an array of integers. If a disconnect cuts the reply off, the command is sent again, and Lettuce
-     * decodes the second reply into the same {@code CommandOutput}. Lettuce's own output for lists would append the
-     * second reply to the partial first one. This output starts a new list for each reply instead.
+     * If a disconnect cuts a reply off, Lettuce resends the command and decodes the second reply into the same output.
+     * Lettuce's own output for lists would append it to the partial first one, so this one starts a new list.
      */
     ReplyType<List<Long>> INTEGERS = () -> new CommandOutput<>(StringCodec.UTF8, List.of()) {
         @Override

@@ -11,9 +11,8 @@ import org.jspecify.annotations.Nullable;
 public final class RequestQueueLimiter {
 
     /**
-     * The number of places in Lettuce's request queue that are kept free for commands that bypass this limiter. Those
-     * commands perform the handshake, enable client tracking and check the server's eviction policy. In a small queue,
-     * only a quarter of the places are kept free.
+     * The places that are kept free for commands that bypass this limiter: the handshake, the setup of tracking and the
+     * eviction check.
      */
     private static final int RESERVED_CAPACITY = 8;
 
@@ -28,10 +27,7 @@ public final class RequestQueueLimiter {
         this.sendMore = sendMore;
     }
 
-    /**
-     * Removes and returns the first unsent command if Lettuce's queue has room for it, and otherwise returns
-     * {@code null}. The command counts against the capacity until it ends.
-     */
+    /** Returns {@code null} if no command waits or the first does not fit. A command takes up room until it ends. */
     public @Nullable StoreCommand<?> pollNextThatFits() {
         StoreCommand<?> next = pollAndReserveCapacity();
         if (next != null) {
@@ -46,16 +42,9 @@ public final class RequestQueueLimiter {
     }
 
     /**
-     * Removes and returns the first unsent command, and reserves room for it in Lettuce's request queue. Returns
-     * {@code null} if there is no command or no room. A command may consist of several Redis commands, such as SET and
-     * PTTL, and needs one place for each.
-     *
-     * <p>Two kinds of command are returned even though they do not fit:
-     * <ul>
-     * <li>A command that was cancelled while it waited, for example by a timeout, is returned at once.
-     * <li>A command that needs more places than this limiter's whole capacity is returned once no place is in use.
-     *     Lettuce may then reject it.
-     * </ul>
+     * Two kinds of command are returned although they do not fit. One that has ended while it waited, for example by a
+     * timeout, is returned at once. One that exceeds the whole capacity is returned once no place is in use, and
+     * Lettuce may then reject it.
      */
     private synchronized @Nullable StoreCommand<?> pollAndReserveCapacity() {
         StoreCommand<?> next = unsent.peek();

@@ -26,7 +26,7 @@ final class RespArguments {
         this.keyCount = keyCount;
     }
 
-    /** Creates the arguments of a plain command. The first argument, if there is one, is the command's key. */
+    /** The first argument, if there is one, is the command's key. */
     static RespArguments of(String... arguments) {
         return new RespArguments(arguments, 0, 1);
     }
@@ -58,7 +58,6 @@ final class RespArguments {
         return args;
     }
 
-    /** Writes the whole command in RESP. */
     void encode(ProtocolKeyword type, ByteBuf out) {
         byte[] name = type.getBytes();
         writeHeader('*', 1 + arguments.length, out);
