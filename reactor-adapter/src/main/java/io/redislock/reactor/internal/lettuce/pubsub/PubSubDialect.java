@@ -13,13 +13,13 @@ import java.util.function.Function;
 import reactor.core.publisher.Mono;
 
 /**
- * The two kinds of Pub/Sub, classic and sharded, with their commands and channel names. The channel names must not
- * change, or processes that run different versions of this library would miss each other's messages.
+ * Classic and sharded Pub/Sub. The channel names must not change, or processes that run different versions of this
+ * library would miss each other's messages.
  */
 enum PubSubDialect {
 
     CLASSIC("PUBLISH", "+publish +subscribe +unsubscribe"),
-    /** Sharded Pub/Sub, which a Cluster has since Redis 7. Its messages stay within the shard. */
+    /** A Cluster has this since Redis 7. Its messages stay within the shard. */
     SHARDED("SPUBLISH", "+spublish +ssubscribe +sunsubscribe");
 
     private static final String CHANNEL_PREFIX = "redislock:";
@@ -46,7 +46,6 @@ enum PubSubDialect {
         return scripts.computeIfAbsent(script, body -> new PublishingScript(body, publishCommand));
     }
 
-    /** Returns the channel pattern and the commands that this kind of Pub/Sub needs, in the syntax of ACL SETUSER. */
     String requiredAclRules() {
         return '&' + CHANNEL_PREFIX + "* " + aclCommandRules;
     }
@@ -56,10 +55,8 @@ enum PubSubDialect {
     }
 
     /**
-     * Publishes a test message from inside a Lua script, as a release does. The script is first sent with an empty list
-     * of keys, so that it needs no ACL permission for a key. Some servers reject a script without keys. So after an
-     * error reply that {@code RedisErrorKind} does not recognize, the script is sent again with {@code key} in that
-     * list.
+     * The script is first sent without keys, so that it needs no ACL permission for one. Some servers reject such a
+     * script, so after an unrecognized error it is sent again with the key.
      */
     Mono<Void> publishTestMessageFromScript(RedisReactiveCommands<String, String> redis, String key) {
         Function<String[], Mono<Void>> script = keys ->

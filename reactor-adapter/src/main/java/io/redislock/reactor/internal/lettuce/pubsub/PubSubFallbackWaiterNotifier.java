@@ -4,7 +4,6 @@ import io.lettuce.core.RedisCommandExecutionException;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.api.reactive.RedisReactiveCommands;
 import io.lettuce.core.pubsub.StatefulRedisPubSubConnection;
-import io.redislock.reactor.internal.lettuce.command.PublishingScript;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
 import io.redislock.reactor.internal.lettuce.command.ReplyType;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
@@ -25,11 +24,11 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
- * Uses Pub/Sub to report changes of lock keys to waiting calls, while the main connection to a server has no client
- * tracking. Each process publishes its own changes, and listens on a {@link DeliveryCheckedPubSubConnection}.
+ * Reports changes of keys through Pub/Sub while the main connection to a server has no tracking. Each process publishes
+ * its own changes, and listens on a {@link DeliveryCheckedPubSubConnection}.
  *
- * <p>If that connection fails, the waiting calls poll until a new one works. This process keeps publishing meanwhile,
- * because other processes may still be listening.
+ * <p>If that connection fails, the waiters poll until a new one works. This process keeps publishing meanwhile, because
+ * other processes may still be listening.
  *
  * <p>If the server denies or rejects Pub/Sub, publishing stops too, until a Pub/Sub connection works again. Otherwise
  * the denials would flood {@code ACL LOG}, with one entry for each lock's channel.
@@ -39,7 +38,7 @@ public final class PubSubFallbackWaiterNotifier {
     /** How long a Pub/Sub connection must work before the backoff between reconnects is reset. */
     private static final Duration MIN_STABLE_DURATION = Duration.ofSeconds(3);
 
-    /** The logger. Its name differs from the class name and must not change, because operators filter logs by it. */
+    /** Operators filter logs by this name, so it must not change. */
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.lettuce.pubsub.PubSub");
 
     private final Mono<StatefulRedisConnection<String, String>> openConnection;
@@ -61,13 +60,8 @@ public final class PubSubFallbackWaiterNotifier {
     private volatile boolean scriptAccepted;
 
     /**
-     * Creates the Pub/Sub fallback for a server without client tracking. It does nothing until it is started.
-     *
-     * @param openConnection opens a Pub/Sub connection to the server, and closes it again if the subscriber has
-     *     cancelled
-     * @param unusedKey a key that is never set, and that the ACL allows. The channels for test messages, which check
-     *     that Pub/Sub works, are named after it.
-     * @param isKeyOnServer tells whether a key belongs to this server
+     * @param openConnection opens a Pub/Sub connection, and closes it again if the subscriber has cancelled
+     * @param unusedKey a key that the ACL allows and that is never set. The test channels are named after it.
      */
     public PubSubFallbackWaiterNotifier(Mono<StatefulRedisConnection<String, String>> openConnection, boolean cluster,
             String unusedKey, KeyWatcher watcher, Predicate<String> isKeyOnServer) {
@@ -78,14 +72,7 @@ public final class PubSubFallbackWaiterNotifier {
         this.isKeyOnServer = isKeyOnServer;
     }
 
-    /**
-     * Starts using Pub/Sub to tell waiters of changes to locks. Keeps a Pub/Sub connection open until the main
-     * connection's socket closes.
-     *
-     * @param whyUntracked the reason why client tracking is unavailable, for the log
-     * @param mainCommands the commands of the main connection
-     * @param sessionEnded completes when the main connection's socket closes
-     */
+    /** Keeps a Pub/Sub connection open until the main connection's session ends. */
     public void start(String whyUntracked, RedisReactiveCommands<String, String> mainCommands,
             Mono<Void> sessionEnded) {
         this.whyUntracked = whyUntracked;
@@ -125,12 +112,7 @@ public final class PubSubFallbackWaiterNotifier {
         logSwitchToPubSubOrPolling("Pub/Sub");
     }
 
-    /**
-     * Handles a failure of the Pub/Sub connection: waiters poll Redis until a new connection works. If the cause is an
-     * unknown or denied command, this process also stops publishing messages when it changes a lock's key.
-     *
-     * <p>An ordinary break of a working connection is not logged, because a new connection normally opens at once.
-     */
+    /** An ordinary break of a working connection is not logged, because a new one normally opens at once. */
     private void fallBackToPolling(Throwable failure) {
         boolean hadWorked = subscriptions != null;
         subscriptions = null;
@@ -144,10 +126,7 @@ public final class PubSubFallbackWaiterNotifier {
         }
     }
 
-    /**
-     * Stops publishing and gives up the Pub/Sub connection. This is called when the server has rejected a lock script
-     * that includes a PUBLISH, and has then accepted the same change without the PUBLISH.
-     */
+    /** This is called when the server has rejected a script that publishes, but accepted the same change without it. */
     public void stopPublishingAndDropConnection(Throwable rejection) {
         publishing = false;
         DeliveryCheckedPubSubConnection current = latestConnection;
@@ -156,27 +135,17 @@ public final class PubSubFallbackWaiterNotifier {
         }
     }
 
-    /** Returns whether the failure is an error reply that says that the command is unknown or denied. */
     private static boolean isUnsupportedOrDenied(Throwable failure) {
         return failure instanceof RedisCommandExecutionException && RedisErrorKind.of(failure).isUnsupportedOrDenied();
     }
 
-    /**
-     * Records that the server allows publishing from Lua scripts, because it has just run a script that publishes.
-     * Without this proof, any unrecognized error from such a script is treated as a possible ban on publishing.
-     */
     public void onPublishingScriptAccepted() {
         scriptAccepted = true;
     }
 
     /**
-     * Returns whether a script's failure may mean that the server forbids publishing from scripts. Two kinds of error
-     * reply count:
-     * <ul>
-     * <li>An error that says that a command is unknown or denied.
-     * <li>An unrecognized error, because a proxy that inspects scripts rejects them in its own words. This kind counts
-     *     only until a script that publishes has been accepted, because such a proxy would reject them all.
-     * </ul>
+     * An unrecognized error counts too, because a proxy that inspects scripts rejects them in its own words. It counts
+     * only until a script that publishes has been accepted, because such a proxy would reject them all.
      */
     public boolean isPossiblePublishingScriptRejection(@Nullable Throwable failure) {
         return failure instanceof RedisCommandExecutionException
@@ -184,7 +153,7 @@ public final class PubSubFallbackWaiterNotifier {
                         && RedisErrorKind.of(failure) == RedisErrorKind.OTHER);
     }
 
-    /** Stops listening and publishing, because client tracking works now. The fallback can be started again. */
+    /** Stops listening and publishing, because tracking works now. The fallback can be started again. */
     public void stop() {
         listening.update(Disposables.disposed());
         publishing = false;
@@ -193,22 +162,19 @@ public final class PubSubFallbackWaiterNotifier {
         }
     }
 
-    /** Stops listening for good, and returns a {@code Mono} that completes when the Pub/Sub connection is closed. */
+    /** Stops listening for good. */
     public Mono<Void> close() {
         listening.dispose();
         return connectionClosed;
     }
 
-    /** Returns the subscriptions of the Pub/Sub connection, or {@code null} while there is no working connection. */
+    /** Returns {@code null} while there is no working Pub/Sub connection. */
     public @Nullable KeyChangeSubscriptions subscriptions() {
         KeyChangeSubscriptions current = subscriptions;
         return current != null && current.isOpen() ? current : null;
     }
 
-    /**
-     * Creates a request that runs the script and, if the script changes the lock, publishes a Pub/Sub message to the
-     * lock's waiters; see {@link PublishingScript}. Returns {@code null} while publishing is switched off.
-     */
+    /** Returns {@code null} while publishing is switched off. */
     public <R> @Nullable StoreRequest<R> createPublishingRequest(String script, String key, String[] values,
             ReplyType<R> output) {
         PubSubDialect current = dialect;
@@ -217,10 +183,6 @@ public final class PubSubFallbackWaiterNotifier {
                         senderId);
     }
 
-    /**
-     * Describes how waiters learn that a lock is free: by Pub/Sub or by polling. The text also says why client tracking
-     * is unavailable and, when polling, why Pub/Sub is unavailable.
-     */
     public String describePubSubOrPolling() {
         if (whyUntracked == null) {
             return "polling (still connecting)";

@@ -1,7 +1,7 @@
 /**
- * Wakes waiters by Pub/Sub on a server where client tracking is unavailable. No lease depends on a message: a lost
- * message only delays a waiter. Read {@link PubSubFallbackWaiterNotifier} first, which reports changes to the same
- * {@code KeyWatcher} as {@code Tracking} would.
+ * Wakes waiters by Pub/Sub on a server where tracking is unavailable. No lease depends on a message: a lost message
+ * only delays a waiter. Read {@link PubSubFallbackWaiterNotifier} first, which reports changes to the same
+ * {@code KeyWatcher} as {@code Tracking} would. The <i>main connection</i> is the one that carries the lock commands.
  *
  * <ul>
  * <li>Releases, extensions and departures from the queue publish from inside their script ({@code PublishingScript}).
@@ -10,9 +10,6 @@
  * <li>{@code LockStore.isWatched} stays false, so every waiter also keeps to its schedule of retries.
  * <li>Processes that rely on Pub/Sub have their own queue, whose keys are marked {@code :pubsub}, because a predecessor
  *     with tracking would publish nothing.
- * <li>{@link DeliveryCheckedPubSubConnection} checks that messages arrive by publishing one from a script, once a
- *     second while calls wait. Otherwise it sends a {@code PING} every 15 seconds.
- * <li>{@code FailedFeatureRetryBackoff} decides when to try again after any of this has failed.
  * </ul>
  */
 @NullMarked
