@@ -12,23 +12,11 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
- * Waits until replicas have a write, using Redis's WAIT. WAIT blocks its connection, so it is sent on a second one. But
- * WAIT covers only the writes of its own connection. A temporary marker key ({@link SameServerProofKey}) links the two
- * connections:
- * <pre>
- *   main connection      lock writes, SET marker
- *   second connection                             DEL marker, WAIT
- * </pre>
- * If DEL finds the marker, then DEL ran after the lock writes, on a server that has them. So every replica that
- * acknowledges the DEL has the lock writes too.
+ * Passes each write to the {@link ReplicaWaitBatcher} for its session and its required replicas. Each batcher has its
+ * own WAIT connection, so that a WAIT for two replicas does not hold up a WAIT for one.
  */
 public final class ReplicaAcknowledgmentAwaiter {
 
-    /**
-     * Identifies a group of writes that one WAIT can confirm: writes that were sent on the same socket and need the
-     * same number of replicas. WAIT blocks its connection, so each group opens an extra connection just for WAIT. That
-     * way, a WAIT for two replicas does not hold up a WAIT for one.
-     */
     private record BatcherKey(SocketSession session, RequiredReplicas replicas) {
     }
 
@@ -39,10 +27,7 @@ public final class ReplicaAcknowledgmentAwaiter {
         this.connections = connections;
     }
 
-    /**
-     * Waits until the required replicas have received a write, and emits the outcome. {@code answer} is the primary's
-     * reply to that write. Implements {@link io.redislock.reactor.internal.store.LockStore#replicated}.
-     */
+    /** Implements {@link io.redislock.reactor.internal.store.LockStore#replicated}. */
     public Mono<ReplicaWaitOutcome> awaitReplicas(String key, Answer<?> answer, RequiredReplicas replicas,
             Duration timeout) {
         return answer.origin() instanceof SocketSession session
@@ -50,9 +35,7 @@ public final class ReplicaAcknowledgmentAwaiter {
                 : Mono.just(ReplicaWaitOutcome.INTERRUPTED);
     }
 
-    /**
-     * Interrupts all current waits for replicas, and completes when the extra connections that send WAIT are closed.
-     */
+    /** Interrupts all current waits, and completes when the WAIT connections are closed. */
     public Mono<Void> close() {
         return Flux.fromIterable(batchers.values()).flatMap(ReplicaWaitBatcher::close).then();
     }
@@ -64,14 +47,11 @@ public final class ReplicaAcknowledgmentAwaiter {
         }
         ReplicaWaitBatcher created = batchers.computeIfAbsent(group,
                 absent -> new ReplicaWaitBatcher(connections, group.session, group.replicas));
-        // Each batcher confirms the writes of one socket, and opens an extra connection to send WAIT. Close the batcher
-        // when that socket closes, or the extra connection would leak. Shutdown closes the socket too, so even a
-        // batcher that is created during shutdown gets closed.
+        // The batcher must end with its session, or its WAIT connection would leak. Shutdown ends the session too, so
+        // even a batcher that is created during shutdown gets closed.
         group.session.whenEnded().subscribe(null, null, () -> {
             batchers.remove(group, created);
-            // The socket has closed, but some of its writes may still be waiting for replicas. End those waits. To
-            // confirm a write, the batcher must first SET a temporary key on the same socket, which is now impossible.
-            // A new socket would not do, because it may lead to a server that lacks the write.
+            // The pending writes can no longer be confirmed: a new session may lead to a server that lacks them.
             created.close();
         });
         return created;

@@ -27,54 +27,34 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.MonoSink;
 
 /**
- * Waits for replicas to acknowledge writes, one batch of writes at a time. One instance handles the writes that were
- * sent on one connection, the <i>main connection</i>, and that need the same number of replicas. Each write has its own
- * timeout.
+ * Waits for replicas to acknowledge the writes of one session, one batch at a time. Each write has its own timeout.
  *
- * <p>WAIT blocks its connection, so this class sends it on a second connection. But WAIT covers only the writes of its
- * own connection. The second connection must therefore make a write of its own, after the batch:
- * <ol>
- * <li>The main connection sets a temporary key.
- * <li>The second connection deletes that key. If the key existed, both connections lead to the same server.
- * <li>The second connection sends WAIT. Replicas apply writes in order, so a replica that acknowledges the deletion
- *     also has the batch.
- * </ol>
- * Writes that arrive during these steps go into the next batch. Replicas could not acknowledge them before the current
- * batch anyway.
+ * <p>A batch takes three steps: set the marker, delete it, and WAIT. Writes that arrive meanwhile go into the next
+ * batch. Replicas could not acknowledge them before the current batch anyway.
  *
- * <p>If a step fails, this class normally repeats all three. It gives up in these cases:
- * <ul>
- * <li>The main connection has closed or broken, even if it has reconnected since.
- * <li>The server rejects writes.
- * <li>The server has lost its Cluster slots.
- * </ul>
- * In each case the server may have lost the batch, so a successful WAIT would prove nothing. Each caller then gets
- * {@link ReplicaWaitOutcome#INTERRUPTED}, and must check the key that it wrote.
- *
- * <p>After an error that a retry cannot fix, such as an ACL denial of WAIT, all waiting callers get a
- * {@link StoreFailure}.
+ * <p>If a step fails, all three are normally repeated. But if the session has ended, or the server rejects writes or
+ * has lost its Cluster slots, the batch may be lost. A successful WAIT would then prove nothing, even if the server
+ * became the primary again, so the waits end with {@link ReplicaWaitOutcome#INTERRUPTED}. After an error that a retry
+ * cannot fix, such as a denial of WAIT, they all fail with a {@link StoreFailure}.
  */
 final class ReplicaWaitBatcher {
 
     /**
-     * The timeout of the first WAIT for a batch of writes; longer WAITs follow if needed. A WAIT reports the number of
-     * acknowledging replicas only when it ends. The first is short so that this number is known in time for the error
-     * message of a write that times out.
+     * A WAIT reports how many replicas have acknowledged only when it ends. The first is short, so that this number is
+     * known in time for the error message of a write that times out.
      */
     private static final Duration FIRST_WAIT_TIMEOUT = Duration.ofMillis(50);
     /**
-     * The timeout of the second WAIT, which is sent if too few replicas acknowledged during the first. Each further
-     * WAIT doubles the timeout, so that it eventually exceeds the replicas' lag.
-     *
-     * <p>Repeating a short WAIT would not be enough. Up to Redis 7.0, WAIT waits for the newest write of any client. On
-     * a busy server, each repeat therefore starts over with a newer write, and may time out again.
+     * Each further WAIT doubles this timeout, so that it eventually exceeds the replicas' lag. Repeating a short WAIT
+     * would not do: up to Redis 7.0, WAIT waits for the newest write of any client, so on a busy server each repeat
+     * starts over.
      */
     private static final Duration SECOND_WAIT_TIMEOUT = Duration.ofSeconds(1);
     private static final long RETRY_DELAY_STEP_MILLIS = 50;
     private static final long MAX_RETRY_DELAY_MILLIS = 500;
     private static final String NO_REPLY_MESSAGE = "Redis has not answered WAIT";
 
-    /** The logger. Its name differs from the class name and must not change, because operators filter logs by it. */
+    /** Operators filter logs by this name, so it must not change. */
     private static final AsyncLogger LOG =
             AsyncLogger.of("io.redislock.reactor.internal.lettuce.replicas.Acknowledgements");
 
@@ -84,17 +64,11 @@ final class ReplicaWaitBatcher {
     private final Deadlines timeouts = new Deadlines(TimeSource.SYSTEM);
     private final AtomicBoolean batchRunning = new AtomicBoolean();
 
-    /** The writes that are waiting for replicas, oldest first. Guarded by this object's monitor. */
+    // These three fields are guarded by this object's monitor.
     private final Set<PendingWrite> pendingWrites = new LinkedHashSet<>();
-    /** The connection for WAIT; {@code null} until the first batch opens it. Guarded by this object's monitor. */
     private @Nullable WaitCommandConnection connection;
-    /** Whether this batcher has been closed. Guarded by this object's monitor. */
     private boolean closed;
 
-    /**
-     * The error message to use if a write times out while it waits for replicas. It is kept up to date, and says either
-     * how many replicas have acknowledged so far or why the last check failed.
-     */
     private volatile String timeoutMessage;
     private volatile boolean withoutReplica;
 
@@ -110,10 +84,7 @@ final class ReplicaWaitBatcher {
                 + " acknowledged the write: " + reason;
     }
 
-    /**
-     * Starts waiting for the replicas to acknowledge a write, and later signals the outcome to {@code sink}. The
-     * primary must already have replied to the write, on the socket for which this batcher was created.
-     */
+    /** The primary must already have replied to the write, in this batcher's session. */
     void addWrite(String key, Duration timeout, MonoSink<ReplicaWaitOutcome> sink) {
         PendingWrite write = new PendingWrite(key, sink);
         if (!tryEnqueue(write, timeout)) {
@@ -128,9 +99,7 @@ final class ReplicaWaitBatcher {
 
     private synchronized boolean tryEnqueue(PendingWrite write, Duration timeout) {
         if (!closed) {
-            // Set a timer that fails this write if the replicas have not acknowledged it within the timeout. The second
-            // argument does not change when the timer fires. It only groups timeouts of similar length into one queue,
-            // which is cheaper than scheduling each timer separately.
+            // The second argument only groups similar timeouts into one queue, which is cheaper than a timer each.
             timeouts.set(write, Duration.ofSeconds(timeout.toSeconds() + 1), timeout);
             pendingWrites.add(write);
         }
@@ -138,9 +107,8 @@ final class ReplicaWaitBatcher {
     }
 
     private synchronized List<PendingWrite> nextBatch() {
-        // Update batchRunning under the monitor, so that no write is added between the check for pending writes and the
-        // update. Such a write would see batchRunning as true, and so not start a batch itself. This thread would not
-        // start one either, because it has found no writes.
+        // The flag is updated under the monitor. A write that was added between the check and the update would
+        // otherwise see a running batch, and no thread would start the next one.
         batchRunning.set(!pendingWrites.isEmpty());
         return List.copyOf(pendingWrites);
     }
@@ -151,22 +119,15 @@ final class ReplicaWaitBatcher {
             return;
         }
         Predicate<String> isOnTheServer = key -> connections.to(key) == session.server();
-        // To confirm a batch of lock writes with one WAIT, this method first writes a temporary key. Choose the lock in
-        // whose Cluster slot that key normally goes. Writing to one slot may keep failing, for example during a
-        // migration, which would hold up the whole batch. So move on to the next lock after every two failures.
+        // Writing the marker to one Cluster slot may keep failing, for example during a migration, which would hold up
+        // the whole batch. So move on to the next lock's slot after every two failures.
         String lock = batch.get(failures / 2 % batch.size()).key;
-        // Choose a name for the temporary key that is written before WAIT. The name normally hashes to the lock's
-        // Cluster slot. If Redis redirected the previous try with such a name, that slot may be moving to another
-        // server. In that case, choose a name in any slot that this server owns.
         SameServerProofKey marker = redirected ? SameServerProofKey.inAnySlotOfServer(lock, isOnTheServer)
                 : SameServerProofKey.inSlotOfLock(lock, isOnTheServer);
-        // Set a temporary Redis key, the marker, on the connection that has already sent the lock writes. Replicas
-        // apply writes in order, so a replica that has the marker also has all those writes.
         Mono<Void> marked = Mono.defer(() -> marker.writeInSession(session))
                 .onErrorMap(RedisCommandExecutionException.class, error -> mapMarkerError(error, redirected));
         Mono.defer(this::getOrOpenConnection)
-                // The connection for WAIT may have failed because the server has become a replica. Try a write on the
-                // main connection to find out: a replica replies READONLY.
+                // The server may have become a replica, which a write on the main connection reveals by READONLY.
                 .onErrorResume(failure -> isAnyWaiting(batch), failure -> marked.then(Mono.error(failure)))
                 .flatMap(waitConnection ->
                         marked.then(waitConnection.deleteMarkerAndAwaitReplicas(marker, FIRST_WAIT_TIMEOUT))
@@ -175,10 +136,6 @@ final class ReplicaWaitBatcher {
                         failure -> retryBatchOrEndWaits(failure, failures, redirected));
     }
 
-    /**
-     * Repeats WAIT until enough replicas have acknowledged the batch or none of its writes is waiting any more, and
-     * emits the last result.
-     */
     private Mono<WaitResult> awaitRemainingReplicas(WaitCommandConnection waitConnection, List<PendingWrite> batch,
             WaitResult count, Duration waitTimeout) {
         timeoutMessage = count.acknowledged() >= count.required() ? noAcknowledgmentMessage(NO_REPLY_MESSAGE)
@@ -234,9 +191,7 @@ final class ReplicaWaitBatcher {
         RedisErrorKind kind = failure instanceof RedisCommandExecutionException ? RedisErrorKind.of(failure)
                 : RedisErrorKind.OTHER;
         if (kind.isServerNotWritable() || redirected && kind == RedisErrorKind.MOVED) {
-            // The server is no longer the writable primary for these keys, and may lose the writes. So end the waits
-            // instead of retrying. Even if the server becomes primary again, a successful retry would not prove that
-            // the writes survived.
+            // The server is no longer the writable primary for these keys.
             scheduleWithBackoff(failures + 2, () -> {
                 completeAllWrites(sink -> sink.success(ReplicaWaitOutcome.INTERRUPTED));
                 sendMarkerAndAwaitReplicas(0, false);
@@ -278,9 +233,7 @@ final class ReplicaWaitBatcher {
         all.forEach(write -> write.completeIfPending(signal));
     }
 
-    /**
-     * Interrupts all waits at once, and returns a {@code Mono} that completes when the connection for WAIT is closed.
-     */
+    /** Interrupts all waits at once, without waiting for a subscriber. */
     Mono<Void> close() {
         WaitCommandConnection last;
         synchronized (this) {
@@ -302,7 +255,6 @@ final class ReplicaWaitBatcher {
             this.sink = sink;
         }
 
-        /** Removes this write from the pending writes and cancels its timeout. Returns whether it was still pending. */
         boolean tryRemove() {
             unset();
             synchronized (ReplicaWaitBatcher.this) {

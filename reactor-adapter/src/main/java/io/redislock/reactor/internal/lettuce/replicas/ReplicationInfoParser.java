@@ -31,11 +31,8 @@ final class ReplicationInfoParser {
     }
 
     /**
-     * Returns the number of connected replicas that can acknowledge a write. INFO counts two more kinds of connection
-     * as replicas, but WAIT does not, so they are excluded: replicas that are still in a full resync, and connections
-     * over which a Cluster slot is being migrated.
-     *
-     * @throws StoreFailure if the INFO reply does not report the number of replicas
+     * INFO counts two kinds of connection as replicas that WAIT does not: replicas that are still in a full resync, and
+     * connections over which a Cluster slot is being migrated.
      */
     static int countReplicasAbleToAcknowledge(String info) {
         int count = parseConnectedReplicaCount(info) - countMatches(SYNCING_REPLICA_LINE, info)
@@ -48,18 +45,16 @@ final class ReplicationInfoParser {
     }
 
     /**
-     * Returns how many connections INFO includes in {@code connected_slaves} without giving them a {@code slaveN} line.
-     * Each is either a connection over which a Cluster slot is being migrated, or a replica that the server does not
-     * list.
+     * Counts the connections in {@code connected_slaves} that have no {@code slaveN} line. Each either migrates a
+     * Cluster slot, or is a replica that the server does not list.
      */
     static int countUnlistedReplicas(String info) {
         return Math.max(0, parseConnectedReplicaCount(info) - countMatches(REPLICA_LINE, info));
     }
 
     /**
-     * Returns the replicas that are online with replication offset 0, which means that they have not acknowledged any
-     * write. The list is empty unless the primary reports a nonzero offset of its own, because Redis Software (Redis
-     * Enterprise) always shows zero, both for the primary and for healthy replicas.
+     * The list is empty unless the primary's own offset is nonzero, because Redis Software (Redis Enterprise) always
+     * shows zero, both for the primary and for healthy replicas.
      */
     static List<ZeroOffsetReplica> findZeroOffsetReplicas(String info) {
         return !NONZERO_PRIMARY_OFFSET_LINE.matcher(info).find() ? List.of()
@@ -71,10 +66,8 @@ final class ReplicationInfoParser {
     }
 
     /**
-     * Returns how many full resyncs the primary has served, not counting those whose transfer is still running.
-     *
-     * @param info a reply to plain {@code INFO} or to {@code INFO replication}. Only plain {@code INFO} includes the
-     *     required {@code sync_full} field; without that field the result is empty.
+     * Counts the full resyncs whose transfer has ended. The result is empty for {@code INFO replication}, because only
+     * the full INFO has {@code sync_full}.
      */
     static OptionalLong countSnapshotsSent(String info) {
         return FULL_SYNCS_LINE.matcher(info).results()
@@ -82,11 +75,7 @@ final class ReplicationInfoParser {
                 .findFirst();
     }
 
-    /**
-     * Returns whether the server can migrate slots over replication connections, which INFO counts as replicas. Only a
-     * Cluster node of Redis 8.4 or later can. The argument must be a full INFO reply, because the replication section
-     * does not show this.
-     */
+    /** A Cluster node can have them since Redis 8.4. Only the full INFO shows this. */
     private static boolean canHaveMigrationLinks(String info) {
         return info.contains("\ncluster_enabled:1") && info.contains("\nmem_cluster_slot_migration_output_buffer:");
     }

@@ -31,22 +31,18 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 /**
- * A connection that is dedicated to the WAIT command, because WAIT blocks the connection on which it is sent.
+ * The connection that deletes markers and sends WAIT. Its methods fail with a {@link StoreFailure} when a retry cannot
+ * help.
  *
- * <p>When its socket breaks, the connection is closed instead of reconnecting. WAIT covers only the writes that were
- * made on its own socket. If Lettuce resent it on a new socket, there would be nothing to wait for, and even a frozen
- * replica would count as up to date.
- *
- * <p>Calls fail with a {@link StoreFailure} when a retry cannot help.
+ * <p>When its socket breaks, the connection is closed instead of reconnecting. If Lettuce resent WAIT on a new socket,
+ * there would be no write to wait for, and even a frozen replica would count as up to date.
  */
 final class WaitCommandConnection implements RedisConnectionStateListener {
 
     /**
-     * The minimum time to keep waiting for WAIT's reply after WAIT's own timeout has passed. If there is still no
-     * reply, the connection counts as dead.
-     *
-     * <p>A shorter time would mistake a brief pause of the server for a dead connection. A longer time would leave too
-     * little of the default command timeout to replace a dead connection.
+     * How long a reply may take beyond WAIT's own timeout before the connection counts as dead. A shorter time would
+     * mistake a brief pause of the server for that. A longer time would leave too little of the default command timeout
+     * to replace the connection.
      */
     private static final Duration MIN_REPLY_GRACE_PERIOD = Duration.ofMillis(1500);
 
@@ -57,22 +53,14 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
     private final AtomicBoolean open = new AtomicBoolean(true);
     private final @Nullable EventLoopWatchdog loopWatchdog;
     /**
-     * Aborts the current wait for a reply. It is completed when the connection's event loop is found to be blocked,
-     * because a blocked loop cannot read the reply. The field is {@code null} while no reply is awaited.
+     * Completes if the event loop is blocked and so cannot read the reply. It is {@code null} while none is awaited.
      */
     private volatile Sinks.@Nullable Empty<Void> abortSignal;
-    /**
-     * The number of replicas that the next WAIT requests. It starts as the configured number. If the options require
-     * all connected replicas, it is updated after each WAIT with the count from INFO.
-     */
     private volatile int requiredReplicaCount;
 
     /**
-     * The outcome of one WAIT.
-     *
-     * @param stale whether WAIT was sent with an outdated number of replicas to wait for, and must be repeated. This
-     *     happens if all connected replicas are required, and the INFO sent right after WAIT shows a different number
-     *     of them.
+     * @param stale whether WAIT must be repeated, because the INFO after it shows that a different number of replicas
+     *     is required
      */
     record WaitResult(long acknowledged, int required, boolean stale) {
 
@@ -81,12 +69,7 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
         }
     }
 
-    /**
-     * Wraps an open connection.
-     *
-     * @param connectTime how long connecting took. It is added to the time allowed for each reply, so that a distant
-     *     server gets more time.
-     */
+    /** The connect time is added to the time allowed for each reply, so that a distant server gets more. */
     WaitCommandConnection(StatefulRedisConnection<String, String> connection, RequiredReplicas replicas,
             Duration connectTime) {
         this.connection = connection;
@@ -100,17 +83,6 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
         connection.addListener(this);
     }
 
-    /**
-     * Waits for the replicas to acknowledge the lock commands that another connection has sent, and emits how many
-     * replicas did so in time.
-     *
-     * <p>WAIT covers only the writes of the connection that sends it. So this connection makes a write of its own
-     * before WAIT: it deletes {@code marker}. A replica that has received this deletion has also received the earlier
-     * lock commands.
-     *
-     * @param marker a temporary key that the other connection has just set. If the key is absent, the connections lead
-     *     to different servers, and the {@code Mono} fails.
-     */
     Mono<WaitResult> deleteMarkerAndAwaitReplicas(SameServerProofKey marker, Duration waitTimeout) {
         return Mono.defer(() -> {
             List<RedisCommand<String, String, ?>> batch = new ArrayList<>();
@@ -125,10 +97,7 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
         });
     }
 
-    /**
-     * Sends another WAIT, to give the replicas more time to acknowledge the same writes as in the last call to
-     * {@link #deleteMarkerAndAwaitReplicas}.
-     */
+    /** Gives the replicas more time to acknowledge the last {@link #deleteMarkerAndAwaitReplicas}. */
     Mono<WaitResult> awaitReplicas(Duration waitTimeout) {
         return Mono.defer(() -> {
             List<RedisCommand<String, String, ?>> batch = new ArrayList<>();
@@ -211,10 +180,7 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
         close();
     }
 
-    /**
-     * Starts closing the connection at once, and returns a {@code Mono} that completes when it is closed. The result of
-     * a second call completes without waiting.
-     */
+    /** Starts closing at once. The result of a second call completes without waiting for that to end. */
     Mono<Void> close() {
         return open.getAndSet(false) ? RedisEndpointConnector.closeConnection(connection) : Mono.empty();
     }
