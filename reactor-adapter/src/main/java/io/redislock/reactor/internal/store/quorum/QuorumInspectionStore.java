@@ -15,9 +15,7 @@ import java.util.function.UnaryOperator;
 import reactor.core.publisher.Mono;
 
 /**
- * Shows who holds a lock under Redlock, by asking all servers for the lock's leases and combining their replies. It
- * also stores holder notes, which tell an operator which instance holds a lock and since when. A note is written to all
- * servers, and read from any server that has it.
+ * Shows who holds a lock under Redlock. A holder note is written to all servers, and read from any server that has it.
  *
  * @param gracePeriod computes, from a command's timeout, how long to wait for the remaining servers once a majority has
  *     replied
@@ -27,8 +25,8 @@ record QuorumInspectionStore(List<QuorumMember> members, Quorum quorum, TimeSour
         implements InspectionStore {
 
     /**
-     * Emits the leases that a majority of the servers may have. A server that has not replied is assumed to have every
-     * lease that another server has reported, so that a lock that may be held is never shown as free.
+     * A server that has not replied is assumed to have every lease that another server has reported, so that a lock
+     * that may be held is never shown as free.
      */
     @Override
     public Mono<StoredLock> readLeases(LockKey key, Duration timeout) {
@@ -50,10 +48,7 @@ record QuorumInspectionStore(List<QuorumMember> members, Quorum quorum, TimeSour
                         .then();
     }
 
-    /**
-     * Sends a command to all servers, waits for a majority to reply, and emits the replies. If no reply satisfies
-     * {@code isSufficient}, it first waits a little longer ({@code gracePeriod}) for the remaining servers.
-     */
+    /** Waits for a majority to reply, and then for the grace period unless a reply is sufficient. */
     private <T> Mono<List<T>> sendToAllServers(LockKey key, Duration timeout,
             Function<InspectionStore, Mono<T>> command, Predicate<T> isSufficient) {
         return Votes.<T>of(time, members,
