@@ -6,27 +6,17 @@ import java.time.Duration;
 import reactor.core.publisher.Mono;
 
 /**
- * The commands that show who holds a lock. They are only informational: locking does not depend on them. They fail in
- * the same way as the commands of {@link LockStore}.
+ * The commands that show who holds a lock. Locking does not depend on them. They fail in the same way as the commands
+ * of {@link LockStore}. A <i>holder note</i> is a text in a separate key that says which application instance holds a
+ * lease and since when.
  */
 public interface InspectionStore {
 
-    /** Emits the leases that the key currently has, with their owner values and remaining times. */
     Mono<StoredLock> readLeases(LockKey key, Duration timeout);
 
-    /**
-     * Emits the text, stored beside the lock's key, that says which application instance holds a lease and since when.
-     * Completes empty if no such text is stored.
-     *
-     * @param owner the value that identifies the lease's holder in the lock's key
-     */
+    /** Completes empty if no note is stored for this owner value. */
     Mono<String> readHolderNote(LockKey key, String owner, Duration timeout);
 
-    /**
-     * Stores {@code text}, a description of who holds the lock, under a separate Redis key.
-     *
-     * @param owner the value that is stored in the lock's key to identify the holder
-     * @param lifeMillis the time after which the description expires, or zero to delete the description instead
-     */
+    /** @param lifeMillis the note's expiry, or zero to delete the note */
     Mono<Void> setHolderNote(LockKey key, String owner, String text, long lifeMillis, Duration timeout);
 }

@@ -22,11 +22,9 @@ import reactor.core.publisher.Mono;
 public final class OutageReporter {
 
     /**
-     * The kinds of call to Redis, ordered by how much of Redis must work for the call to succeed. An outage ends only
-     * when a call succeeds whose kind ranks at least as high as every kind that has failed.
-     *
-     * <p>For example, a Redis that is out of memory fails every {@code WRITE}, but still answers a {@code QUERY}. A
-     * successful query therefore must not end that outage.
+     * The kinds are ordered by how much of Redis must work for a call to succeed. An outage ends only when a call
+     * succeeds whose kind ranks at least as high as every kind that has failed. For example, a Redis that is out of
+     * memory fails every {@code WRITE}, but still answers a {@code QUERY}.
      */
     public enum CallKind { QUERY, RENEW_OR_RELEASE, ATTEMPT, WRITE }
 
@@ -35,14 +33,11 @@ public final class OutageReporter {
     private static final int MAX_REMEMBERED_CAUSES = 64;
     private static final int NOT_FAILING = Integer.MAX_VALUE;
 
-    /**
-     * Matches the keys, numbers and addresses in a failure's message. They are removed before messages are compared, so
-     * that failures with the same cause are logged only once.
-     */
+    /** Matches keys, numbers and addresses, which are removed so that messages with the same cause are equal. */
     private static final Pattern VARIABLE_DETAILS = Pattern.compile("'[^']*'|\"[^\"]*\"|(?<!\\S)[^\\s\\d]*+\\d\\S*");
     /**
-     * Matches the arguments that Redis quotes in its error for an unknown command. They are removed from the message,
-     * because they include the value of the lock's key, with which a reader of the log could release the lock.
+     * Matches the arguments that Redis quotes in its error for an unknown command. They include the owner value, with
+     * which a reader of the log could release the lock.
      */
     private static final Pattern QUOTED_ARGUMENTS =
             Pattern.compile(", with args beginning with:.*(?=" + Pattern.quote(Unavailable.NEEDS_SCRIPTS) + ")");
@@ -54,13 +49,7 @@ public final class OutageReporter {
     private final PerSubjectThrottle warningLimit;
     private final Function<String, ?> serverOf;
 
-    /**
-     * The ordinal of the most demanding kind of call that has failed in this outage, or {@link #NOT_FAILING}.
-     * {@code CallKind} is ordered from the least demanding (queries) to the most demanding (writes). The success of a
-     * less demanding call does not end the outage: Redis may answer queries while writes still fail.
-     *
-     * <p>The field is volatile so that successful calls can check it without synchronizing.
-     */
+    /** The highest kind that has failed in this outage. Successful calls read it without synchronizing. */
     private volatile int failingKindOrdinal = NOT_FAILING;
     /** The key of the latest failed call. On a Cluster, only a success on that key's server ends the outage. */
     private volatile String failedKey = "";
@@ -68,20 +57,12 @@ public final class OutageReporter {
     /** The causes that were logged since the last recovery. */
     private final Set<String> loggedCauses = new HashSet<>();
     private @Nullable Outage lastOutage;
-    /**
-     * The message of the latest failure. Regular expressions strip keys, numbers and addresses from it to produce
-     * {@link #lastCause}. If the next failure has the same message, that result is reused, so a flood of equal failures
-     * stays cheap.
-     */
+    /** A repeated message reuses {@link #lastCause}, so that a flood of equal failures stays cheap. */
     private String lastMessage = "";
     private String lastCause = "";
     private boolean closed;
 
-    /**
-     * @param warningFormat the format of the warning about a failure, with one placeholder for the cause
-     * @param recoveryMessage the line that is logged when the outage ends
-     * @param serverOf maps a key to an object that identifies the server now responsible for that key
-     */
+    /** @param warningFormat has one placeholder, for the cause */
     public OutageReporter(TimeSource time, AsyncLogger log, String warningFormat, String recoveryMessage,
             Function<String, ?> serverOf) {
         this.time = time;
@@ -97,15 +78,11 @@ public final class OutageReporter {
                 "Locks are unavailable: {}", "Locks are available again", serverOf);
     }
 
-    /** Returns the given {@code Mono}, with its value recorded as a success and its error as a failure. */
     public <T> Mono<T> recordOutcomeOf(CallKind kind, String key, Mono<T> outcome) {
         return outcome.doOnNext(value -> onSuccess(kind, key)).doOnError(failure -> onFailure(kind, key, failure));
     }
 
-    /**
-     * Records the failure of a call if it is a {@link StoreFailure}. Other errors, such as the error for a call after
-     * closing, do not indicate an outage and are ignored.
-     */
+    /** Errors other than a {@link StoreFailure}, such as that of a call after closing, do not indicate an outage. */
     public void onFailure(CallKind kind, String key, Throwable failure) {
         if (failure instanceof StoreFailure storeFailure) {
             failedKey = key;
@@ -157,11 +134,7 @@ public final class OutageReporter {
         }
     }
 
-    /**
-     * Ends the current outage, if there is one, after a call of the given kind has succeeded. The outage goes on if a
-     * more demanding kind of call has failed: for example, a successful query does not show that writes work again.
-     * Returns true if the outage has now ended and a warning was logged for it. The caller then logs the recovery too.
-     */
+    /** Returns true only if the outage has now ended and a warning was logged for it. */
     private synchronized boolean endOutageIfRecovered(CallKind kind) {
         if (kind.ordinal() < failingKindOrdinal || lastOutage == null) {
             return false;
@@ -177,7 +150,7 @@ public final class OutageReporter {
         return Optional.ofNullable(lastOutage);
     }
 
-    /** Stops recording failures. Any later failure is caused by closing the connection, and is not an outage. */
+    /** Any later failure is caused by closing the connection, and is not an outage. */
     public synchronized void stopRecordingFailures() {
         closed = true;
     }
