@@ -10,19 +10,17 @@ import org.jspecify.annotations.Nullable;
 /**
  * Limits the time that the application's code may take in one iteration of an event loop.
  *
- * <p>When Redis replies, the library calls the application's code on the event loop that has read the reply, because
- * changing threads costs more than a third of the throughput. But one read can contain thousands of replies, and the
- * loop cannot renew any lock until it has handled them all. So once the time budget is used up, the remaining results
- * of that iteration are delivered on another thread. The next iteration has a new budget.
+ * <p>That code runs on the event loop that has read the reply, because changing threads costs more than a third of the
+ * throughput. But one read can contain thousands of replies, and the loop cannot renew any lease until it has handled
+ * them all. So once the budget is used up, the remaining signals of that iteration are delivered on another thread.
+ *
+ * <p>The only other thread that reads the running key and the progress counter is a watchdog's. It tolerates slightly
+ * outdated values, so the cheap {@code lazySet} is enough.
  */
 public final class ApplicationCodeLoopTimeBudget {
 
     private static final long BUDGET_NANOS = Duration.ofMillis(50).toNanos();
-    /**
-     * The threshold for resetting {@link #usedNanos}, the time that application code has spent on the event loop. That
-     * total is normally reset after each iteration of the loop, but a reset costs an extra task. So a total below this
-     * threshold simply carries over to the next iteration.
-     */
+    /** A reset costs an extra task, so a total below this threshold carries over to the next iteration. */
     private static final long NEGLIGIBLE_NANOS = Duration.ofMillis(1).toNanos();
 
     private static final ThreadLocal<@Nullable ApplicationCodeLoopTimeBudget> CURRENT = new ThreadLocal<>();
@@ -31,24 +29,14 @@ public final class ApplicationCodeLoopTimeBudget {
     private final Executor loop;
     private long usedNanos;
     private boolean resetScheduled;
-    /**
-     * The key of the lock whose application code is running on the event loop, or {@code null} if none is running. The
-     * field is written for every call, so it uses the cheap {@code lazySet}. That is enough, because the only other
-     * thread that reads it is a watchdog, which tolerates a slightly outdated value.
-     */
     private final AtomicReference<@Nullable String> runningKey = new AtomicReference<>();
-    /**
-     * Counts the commands that the event loop has written and the replies that it has read. A watchdog on another
-     * thread reads the count to detect a blocked loop. The watchdog tolerates a slightly outdated value, so
-     * {@code lazySet} is enough.
-     */
     private final AtomicInteger progressCounter = new AtomicInteger();
 
     private ApplicationCodeLoopTimeBudget(Executor loop) {
         this.loop = loop;
     }
 
-    /** Returns the current thread's budget, and creates it on first use. Must be called on the given event loop. */
+    /** This must be called on the given event loop. */
     public static ApplicationCodeLoopTimeBudget getOrCreateForEventLoop(Executor loop) {
         ApplicationCodeLoopTimeBudget budget = CURRENT.get();
         if (budget == null) {
@@ -64,9 +52,8 @@ public final class ApplicationCodeLoopTimeBudget {
     }
 
     /**
-     * Runs the application's code and returns true. Returns false without running it if the current thread is an event
-     * loop that has already spent 50 ms on application code in this iteration. If the code calls this method again, the
-     * inner code always runs, and its time counts as part of the outer code's time.
+     * Returns false without running the code if this thread is an event loop whose budget is used up. The code of a
+     * nested call always runs, and its time counts as part of the outer code's.
      */
     static boolean tryRunWithinBudget(String key, Runnable code) {
         ApplicationCodeLoopTimeBudget budget = CURRENT.get();
@@ -111,10 +98,7 @@ public final class ApplicationCodeLoopTimeBudget {
         return thread;
     }
 
-    /**
-     * Returns the key of the lock whose application code the event loop is running. The result is {@code null} or empty
-     * if no such key is known.
-     */
+    /** Returns {@code null} if no application code is running, and an empty string if it belongs to no lock. */
     public @Nullable String lockKeyOfRunningCode() {
         return runningKey.get();
     }
@@ -127,10 +111,6 @@ public final class ApplicationCodeLoopTimeBudget {
         progressCounter.lazySet(progressCounter.get() + 1);
     }
 
-    /**
-     * Returns a number that changes with each {@link #recordProgressForWatchdog}, so that a watchdog can detect a
-     * blocked loop.
-     */
     public int progressCounter() {
         return progressCounter.get();
     }

@@ -15,10 +15,7 @@ import reactor.util.Loggers;
  */
 public final class AsyncLogger {
 
-    /**
-     * The maximum number of log lines that may wait to be written; further lines are dropped. A full queue takes a few
-     * megabytes of memory.
-     */
+    /** A full queue takes a few megabytes of memory. */
     private static final int MAX_QUEUED_LINES = 10_000;
 
     private static final OnDemandThreadScheduler THREAD = new OnDemandThreadScheduler("redislock-log", true,
@@ -56,10 +53,7 @@ public final class AsyncLogger {
         enqueueLine(logger.isDebugEnabled(), () -> logger.debug(format, arguments));
     }
 
-    /**
-     * Logs a warning about the caller's own code. The warning is written synchronously if the current thread may block,
-     * and is queued like any other line on an event loop or another non-blocking thread.
-     */
+    /** This is for warnings about the caller's own code. */
     public void warnSynchronouslyIfAllowed(String message) {
         if (Schedulers.isInNonBlockingThread() || ApplicationCodeLoopTimeBudget.isOnEventLoop()) {
             warn("{}", message);
@@ -90,13 +84,13 @@ public final class AsyncLogger {
     }
 
     /**
-     * Logs how many lines were dropped, if any were. The report is put off until the queue is at most half full,
-     * because a slow appender would otherwise write such a report after every line.
+     * The report is put off until the queue is at most half full, because a slow appender would otherwise write one
+     * after every line.
      */
     private static void reportDroppedLines() {
         long dropped = QUEUED_LINES.get() > MAX_QUEUED_LINES / 2 ? 0 : DROPPED_LINES.getAndSet(0);
         if (dropped > 0) {
-            // The logger's name differs from this class's name, and is fixed because operators filter by it.
+            // Operators filter logs by this name, so it must not change.
             Loggers.getLogger("io.redislock.reactor.internal.time.Log")
                     .warn("{} log lines were dropped, because the appender was too slow", dropped);
         }

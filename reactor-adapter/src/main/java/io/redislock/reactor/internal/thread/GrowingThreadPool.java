@@ -23,12 +23,8 @@ import reactor.core.scheduler.Scheduler;
  */
 final class GrowingThreadPool implements Executor {
 
-    /** The maximum size of the pool. If this many threads are blocked, further tasks have to wait. */
     private static final int MAX_THREADS = 256;
-    /**
-     * The most threads that the pool adds because of slow tasks that are computing ({@code RUNNABLE}) rather than
-     * waiting. More busy threads would starve the event loops.
-     */
+    /** Limits the threads that are added because of slow tasks that are {@code RUNNABLE} rather than waiting. */
     private static final int MAX_RUNNABLE_THREADS = 32;
     private static final int PROCESSORS = Runtime.getRuntime().availableProcessors();
 
@@ -36,18 +32,12 @@ final class GrowingThreadPool implements Executor {
     private final Scheduler timer;
     private final Duration checkInterval;
 
-    /** The tasks that have not started yet. Guarded by this object's monitor. */
+    // These five fields are guarded by this object's monitor.
     private final Queue<Runnable> queue = new LinkedList<>();
-    /** All current workers, including the core worker. Guarded by this object's monitor. */
     private final Set<PoolWorker> workers = new HashSet<>();
-    /**
-     * The worker that is running queued tasks on the pool's first thread, or {@code null} while that thread is idle.
-     * The first thread is the only one until the pool grows. Guarded by this object's monitor.
-     */
+    /** The worker on the core thread, or {@code null} while that thread is idle. It is one of the {@link #workers}. */
     private @Nullable PoolWorker coreWorker;
-    /** Whether the timer is due to check if more threads are needed. Guarded by this object's monitor. */
     private boolean checkScheduled;
-    /** The number of threads added so far, which is used in their names. Guarded by this object's monitor. */
     private long addedThreadCount;
 
     GrowingThreadPool(OnDemandThreadScheduler coreThread, Scheduler timer, Duration checkInterval) {
@@ -74,10 +64,7 @@ final class GrowingThreadPool implements Executor {
                 TimeUnit.NANOSECONDS);
     }
 
-    /**
-     * Creates the additional threads that the queued tasks need. The caller must start them, because starting a thread
-     * takes too long to do while holding the monitor.
-     */
+    /** The caller must start the threads, because that takes too long to do while holding the monitor. */
     private synchronized List<Thread> createThreadsIfNeeded() {
         if (queue.isEmpty()) {
             checkScheduled = false;
@@ -118,22 +105,20 @@ final class GrowingThreadPool implements Executor {
     private final class PoolWorker implements Runnable {
 
         private @Nullable Thread thread;
-        /** Whether this worker's current task was already running when the pool last checked for stuck threads. */
         private boolean taskSeenAtLastCheck;
 
         @Override
         public void run() {
             for (Runnable task = takeTaskOrRetireWorker(this); task != null; task = takeTaskOrRetireWorker(this)) {
                 OnDemandThreadScheduler.runAndLogFailure(task);
-                // Clear the interrupt flag, so that a task that has left it set does not affect the next task.
+                // A task may have left the interrupt flag set, which must not affect the next task.
                 Thread.interrupted();
             }
         }
 
         /**
-         * Returns the state of this worker's thread if the thread is stuck, and otherwise {@code null}. A thread is
-         * stuck if it is waiting, or still runs the same task as at the previous check. The second condition is needed
-         * because a thread that is blocked on a socket has the state {@code RUNNABLE}.
+         * A thread is stuck if it is waiting, or still runs the same task as at the previous check. The second
+         * condition is needed because a thread that is blocked on a socket is {@code RUNNABLE}.
          */
         Thread.@Nullable State checkStateIfStuck() {
             if (thread == null) {

@@ -14,42 +14,33 @@ import reactor.core.publisher.Mono;
 public interface InlineOrOffloadExecutor extends Executor {
 
     /**
-     * Runs the application's code on the current thread, unless that could delay other locks. The code is not run on
-     * one of the library's timer threads, or on an event loop whose current iteration has already spent too long in
-     * application code.
+     * Returns false without running the code on a timer thread, or on an event loop whose budget is used up. The caller
+     * should then pass the code to {@link #runOnOtherThread}.
      *
-     * @param key the key of the lock that the code belongs to, for log messages; empty if there is no such lock
-     * @return false if the code was not run, in which case the caller should pass it to {@link #runOnOtherThread}
+     * @param key the lock that the code belongs to, for log messages; empty if there is none
      */
     default boolean tryRunOnCurrentThread(String key, Runnable code) {
         code.run();
         return true;
     }
 
-    /** Returns whether the current thread is one of the library's timers, which must not run application code. */
     default boolean isOnTimerThread() {
         return false;
     }
 
-    /**
-     * Runs application code on another thread, for when {@link #tryRunOnCurrentThread} has returned false. Tasks
-     * normally start in the order of submission. The default implementation has no other thread, and runs the code
-     * directly.
-     */
+    /** Tasks normally start in the order of submission. */
     default void runOnOtherThread(Runnable code) {
         code.run();
     }
 
     /**
-     * Runs the application's handler for a lost lock on a thread pool that is reserved for such handlers. If a slow
-     * handler holds up others, the pool normally adds threads within a few milliseconds. The default implementation has
-     * no pool, and runs the handler directly.
+     * Runs the handler on a pool that is reserved for losses. If a slow handler holds up others, the pool normally adds
+     * threads within a few milliseconds.
      */
     default void offloadLossHandler(Runnable handler) {
         handler.run();
     }
 
-    /** Runs application code that belongs to no particular lock, on the current thread if possible. */
     @Override
     default void execute(Runnable code) {
         if (!tryRunOnCurrentThread("", code)) {

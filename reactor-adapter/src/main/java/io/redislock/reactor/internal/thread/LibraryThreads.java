@@ -10,19 +10,9 @@ import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
 
 /**
- * The library's own threads, shared by all locks in the process. Reactor's shared schedulers are not used, because any
- * application code can keep them busy. A timer could then fire late, and work would go on running after its lock has
- * expired.
- *
- * <pre>
- *   redislock-timer         runs renewals, retries and timeouts
- *   redislock-timer-expiry  detects expired locks, and passes the handlers of any lost lock to redislock-loss
- *   redislock-loss          handles a lost lock: cancels the work, and calls listeners and subscribers of lost()
- *   redislock-signal        delivers a timer's results, such as timeout errors, so that timers run no application code
- *   redislock-overflow      delivers results to the application when an event loop has no time left for them
- *   redislock-connect       runs the steps of connecting that may block
- *   redislock-log           writes log lines
- * </pre>
+ * The library's own threads, shared by all locks in the process. {@code docs/architecture.md} lists what each runs.
+ * Reactor's shared schedulers are not used, because any application code can keep them busy. A timer could then fire
+ * late, and work would go on running after its lease has expired.
  *
  * <p>Expiry has its own timer, because {@code redislock-timer} can fall seconds behind when thousands of calls time out
  * at once.
@@ -33,16 +23,13 @@ import reactor.core.scheduler.Schedulers;
 public final class LibraryThreads implements InlineOrOffloadExecutor {
 
     /**
-     * How often the pool that runs the handlers of a lost lock checks whether it needs more threads.
-     *
-     * <p>The interval is short because the handlers should start before another process can take the lock. The library
-     * declares an expiring lock lost only just before Redis frees it: 12 ms before, for a one-second lease.
+     * The interval is short because the handlers of a loss should start before another process can take the lock. An
+     * expiring lease is declared lost only just before Redis frees its key: 12 ms before, for a one-second lease.
      */
     private static final Duration LOSS_POOL_CHECK_INTERVAL = Duration.ofMillis(2);
     /**
-     * How often the thread pools {@code redislock-signal}, {@code redislock-overflow} and {@code redislock-connect}
-     * check whether their threads are stuck, so that more are needed. The interval spans several time slices of the
-     * operating system, so a thread that is merely waiting for a processor does not look stuck.
+     * The interval spans several time slices of the operating system, so that a thread that is merely waiting for a
+     * processor does not look stuck.
      */
     private static final Duration POOL_CHECK_INTERVAL = Duration.ofMillis(25);
     private static final Duration LOG_FLUSH_TIMEOUT = Duration.ofSeconds(1);
@@ -59,9 +46,8 @@ public final class LibraryThreads implements InlineOrOffloadExecutor {
     private final OnDemandThreadScheduler signalThread = new OnDemandThreadScheduler("redislock-signal", false,
             this::isRetained);
     /**
-     * The thread that calls the application's subscribers in place of a Lettuce event loop that is overloaded. Reactor
-     * allows {@code block()} on Lettuce's event loops, so this thread allows it too. Otherwise a subscriber that calls
-     * {@code block()} would normally succeed, but would throw under heavy load.
+     * This thread stands in for an overloaded event loop. Reactor allows {@code block()} on Lettuce's event loops, so
+     * this thread allows it too. Otherwise a subscriber that blocks would throw only under heavy load.
      */
     private final OnDemandThreadScheduler overflowThread = new OnDemandThreadScheduler("redislock-overflow", true,
             this::isRetained);

@@ -12,12 +12,10 @@ import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
 
 /**
- * A scheduler with one daemon thread, which starts with the first task and ends when no task is left. The constructor
- * takes a condition, {@code retained}, that keeps the idle thread alive for as long as it is true. The scheduler never
- * rejects a task, and disposing a task never interrupts it.
+ * A scheduler with one daemon thread, which starts with the first task, and ends when no task is left and
+ * {@code retained} is false. The scheduler never rejects a task, and disposing a task never interrupts it.
  *
- * <p>The library uses this scheduler for its own threads, including the timer thread that renews locks. The two obvious
- * alternatives do not fit:
+ * <p>The two obvious alternatives do not fit:
  * <ul>
  * <li>{@code Schedulers.newSingle} applies the application's schedule hooks and scheduler factory. Application code
  *     could then run on the timer thread and delay renewals.
@@ -27,11 +25,6 @@ import reactor.core.scheduler.Schedulers;
  */
 public final class OnDemandThreadScheduler implements Scheduler {
 
-    /**
-     * The period that this scheduler passes to {@code scheduleWithFixedDelay}. The value has no effect, because each
-     * task cancels itself on its first run. Tasks are scheduled as periodic only because tracing agents would otherwise
-     * run them in the trace of the code that scheduled them.
-     */
     private static final long UNUSED_PERIOD = 1;
 
     private final String name;
@@ -74,9 +67,8 @@ public final class OnDemandThreadScheduler implements Scheduler {
     }
 
     /**
-     * Lets the scheduler's thread end if it has no tasks and {@code retained} returns false. Shutting the executor down
-     * here could block on the executor's lock. So this method schedules an empty task, after which the scheduler's own
-     * thread does the shutdown.
+     * Shutting the executor down here could block on the executor's lock. So this method schedules an empty task, after
+     * which the scheduler's own thread does the shutdown.
      */
     void stopThreadIfUnused() {
         if (!retained.getAsBoolean()) {
@@ -99,17 +91,13 @@ public final class OnDemandThreadScheduler implements Scheduler {
         return Thread.currentThread() instanceof NonBlockingThread current && current.owner == this;
     }
 
-    /**
-     * Creates a daemon thread that is named after this scheduler, without starting it. Unless the scheduler allows
-     * blocking, the thread is marked as {@link NonBlocking}. The thread inherits no thread-locals, because it serves
-     * all callers and not only the caller that happens to create it.
-     */
+    /** The thread inherits no thread-locals, because it serves all callers and not only the one that creates it. */
     Thread newThread(String suffix, Runnable body) {
         Thread thread = mayBlock ? new Thread(null, body, name + suffix, 0, false)
                 : new NonBlockingThread(this, body, name + suffix);
         thread.setDaemon(true);
-        // Newer JDKs do not pass on the context class loader to a thread that inherits no thread-locals. It is set
-        // explicitly, because the application's classes may be visible only through that loader.
+        // Newer JDKs do not pass on the context class loader to such a thread, but the application's classes may be
+        // visible only through that loader.
         thread.setContextClassLoader(Thread.currentThread().getContextClassLoader());
         return thread;
     }
@@ -118,9 +106,8 @@ public final class OnDemandThreadScheduler implements Scheduler {
         try {
             task.run();
         } catch (Throwable thrown) {
-            // The logger is looked up here instead of in a static field. AsyncLogger has an OnDemandThreadScheduler in
-            // a static field, and two classes whose static initializers need each other can deadlock. The logger's name
-            // must not change, because users' logging configurations refer to it.
+            // The logger is not in a static field, because AsyncLogger has this class in one, and static initializers
+            // that need each other can deadlock. Operators filter logs by the name, so it must not change.
             AsyncLogger.of("io.redislock.reactor.internal.time.LibraryThreads")
                     .warn("A task on " + Thread.currentThread().getName() + " threw", thrown);
         }
@@ -134,10 +121,7 @@ public final class OnDemandThreadScheduler implements Scheduler {
     private final class OneShotTask implements Runnable, Disposable {
 
         private final Runnable task;
-        /**
-         * The executor's handle for this task. Guarded by the scheduler's monitor, because the task may start before
-         * {@code schedule} has set this field.
-         */
+        /** The scheduler's monitor guards this field, because the task may start before {@code schedule} sets it. */
         private @Nullable Future<?> future;
 
         OneShotTask(Runnable task) {

@@ -1,21 +1,15 @@
 /**
  * The library's own threads, the logger that runs on one of them, and the choice of where the application's code runs.
- * Read {@code LibraryThreads} first, which lists the threads and serves all locks in the process. The spare threads
- * for blocking functions are in {@code SpareThreadPoolRegistry}, in the package {@code work}.
+ * Read "Threads" in {@code docs/architecture.md} first, and then {@code LibraryThreads}. The spare threads for blocking
+ * functions are in {@code SpareThreadPoolRegistry}, in the package {@code work}.
  *
- * <p><b>The engine</b> has no thread of its own. It runs on the thread that brings an event: a caller's thread, an
- * event loop or a timer. It reaches timers and threads only through {@code TimeSource}, and {@code ArchitectureTest}
- * keeps Reactor's shared schedulers out of it.
+ * <p><b>The engine</b> has no thread of its own. It reaches timers and threads only through {@code TimeSource}, and
+ * {@code ArchitectureTest} keeps Reactor's shared schedulers out of it.
  *
  * <p><b>The application's code</b> is called only through two classes of the package {@code holding}, which both use an
  * {@code InlineOrOffloadExecutor}. {@code CallbackThreadChooser} keeps that code off the timers, and within the
  * {@code ApplicationCodeLoopTimeBudget} of an event loop. {@code LossNotifier} gives each handler of a loss its own
  * task. A grant is moved from the event loop to another thread only once its lease is being renewed.
- *
- * <p><b>The pools</b> for losses, signals and connecting add threads while their tasks are held up
- * ({@code GrowingThreadPool}). The two timers and the log have one thread each. Reactor rejects {@code block()} on the
- * timers, on {@code redislock-loss} and on {@code redislock-signal}. No task of the timers and pools inherits the trace
- * of the caller that has scheduled it ({@code OnDemandThreadScheduler}).
  */
 @NullMarked
 package io.redislock.reactor.internal.thread;
