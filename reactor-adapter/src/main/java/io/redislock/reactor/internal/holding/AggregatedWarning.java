@@ -9,9 +9,8 @@ import reactor.core.Disposable;
 import reactor.core.Disposables;
 
 /**
- * Logs a warning that a single cause can trigger for hundreds of locks, without flooding the log. The first affected
- * key is logged as a warning at once. Further keys are logged at debug level, and are counted in a summary warning
- * every ten seconds and on closing.
+ * Logs a warning that a single cause can trigger for hundreds of locks. The first key is logged as a warning at once.
+ * Further keys are logged at debug level, and counted in a periodic summary warning.
  */
 final class AggregatedWarning {
 
@@ -26,10 +25,7 @@ final class AggregatedWarning {
     private long suppressedCount;
     private @Nullable String lastKey;
 
-    /**
-     * @param singleFormat the log message for one lock, with a placeholder for its key
-     * @param summaryFormat the log message of a summary, with placeholders for the number of locks and the last key
-     */
+    /** The first format has a placeholder for a key, and the second for the number of locks and the last key. */
     AggregatedWarning(TimeSource clock, AsyncLogger log, String singleFormat, String summaryFormat) {
         this.clock = clock;
         this.log = log;
@@ -62,16 +58,10 @@ final class AggregatedWarning {
         }
     }
 
-    /**
-     * Logs a final summary of the suppressed warnings, and permanently stops the timer that logs the periodic
-     * summaries. Called when the {@code ReactiveRedisLocks} closes, so that the timer does not outlive it.
-     */
     synchronized void logSummaryAndStopTimer() {
         timer.dispose();
         logSummary();
-        // Repeats of this warning are normally logged at debug level and counted in a periodic summary. The summaries
-        // have now stopped for good, so a repeat during the rest of the shutdown could go unnoticed. So log the next
-        // repeat as a warning again. Any further repeats appear only at debug level.
+        // No summary will follow, so the next repeat must be a warning again, or it could go unnoticed.
         aggregating = false;
     }
 }

@@ -18,52 +18,38 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
- * Deletes the locks of evicted cache entries in the background, whichever process holds them. A cache value is computed
- * under a lock. Deleting that lock tells the computation that its value is stale.
- *
- * <p><b>Requesting a deletion.</b> The Spring Boot starter calls {@code release(key, value)} with a special value that
- * means "any holder": {@code ExpectedLockDeletionMarker.ANY_OWNER}, recognized by {@code ==}. The starter uses an
- * ordinary {@code release} so that the request passes through any decorators of {@code ReactiveRedisLocks}.
+ * Deletes the locks of evicted cache entries in the background, whichever process holds them. The deletion tells a
+ * running load that its value is stale, so that it does not cache the value. The starter requests it with an ordinary
+ * {@code release} of {@code ExpectedLockDeletionMarker.ANY_OWNER}, which passes through any decorators.
  *
  * <p><b>Throttling.</b> The application can evict faster than Redis replies, and a flood of deletions would delay the
- * renewals of other locks. So only a few deletions are in flight to each server. The rest wait in a separate
- * <i>backlog</i> for each server, so a slow server does not hold up the others. Deletions do not count toward the
- * library's limit on unfinished calls. Closing the library waits for the deletions.
+ * renewals of other locks. So only a few are in flight to each server. The rest wait in that server's <i>backlog</i>,
+ * so that a slow server does not hold up the others. Deletions do not count as pending calls, but closing waits for
+ * them.
  *
- * <p><b>Order.</b> A deletion that waits in a backlog could later remove a newly acquired lock on the same key. So an
- * acquisition first sends any deletion that waits for its key, even if the maximum number of deletions is already in
- * flight. These extra deletions cannot flood Redis, because the number of acquisitions is limited too.
+ * <p><b>Order.</b> A waiting deletion could later remove a newly acquired lock. So an attempt first sends any deletion
+ * that waits for its key, even beyond the limit. That cannot flood Redis, because attempts are limited too.
  *
- * <p><b>No retries.</b> Unlike an ordinary release, a deletion is never repeated, even after a failure or a failover. A
- * repeat could delete the next holder's lock.
+ * <p><b>No retries.</b> A deletion is neither retried nor replayed, because a repeat could delete the next holder's
+ * lock.
  */
 final class CacheEvictionLoadLockDeleter {
 
     private static final int MAX_IN_FLIGHT_PER_SERVER = 32;
-    /**
-     * The maximum number of lock keys that may wait to be deleted on one server. That many keys of ordinary length take
-     * about 15 MB of heap.
-     */
+    /** This many keys of ordinary length take about 15 MB of heap. */
     private static final int MAX_WAITING_PER_SERVER = 50_000;
-    /**
-     * How long to wait for Redis to delete the lock of an evicted cache entry.
-     *
-     * <p>A process that is loading the entry holds this lock. If that process finds the lock deleted, it does not cache
-     * its stale value. Even a late deletion is therefore useful while the load holds the lock, which by default is one
-     * minute at most.
-     */
+    /** A late deletion is useful as long as the load holds its lock, which by default is one minute at most. */
     private static final Duration DELETION_TIMEOUT = Duration.ofMinutes(1);
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final LockStore store;
     private final OutageReporter outages;
-    /** Notifies the local waiters that a key may have changed. Its argument is the key with its prefix. */
+    /** Takes the key on the wire. */
     private final Consumer<String> onKeyChanged;
     private final ShutdownPhaseTracker shutdown;
     /**
-     * For each server, the lock keys that wait to be deleted there. A server has an entry only while a deletion is in
-     * flight to it. This object's monitor guards the map and its values. The only access without the monitor is the
-     * check whether the map is empty, which every acquisition makes.
+     * A server has an entry only while a deletion is in flight to it. This object's monitor guards the map and its
+     * values, except for the check whether the map is empty, which every attempt makes.
      */
     private final Map<Object, ServerBacklog> backlogs = new ConcurrentHashMap<>();
 
@@ -75,10 +61,7 @@ final class CacheEvictionLoadLockDeleter {
         this.shutdown = shutdown;
     }
 
-    /**
-     * Sends the deletion of a key before returning, or adds the key to its server's backlog if too many deletions are
-     * in flight. Returns false if the backlog is full, in which case the deletion is skipped.
-     */
+    /** Sends the deletion before returning, or adds it to the backlog. If that is full, skips it and returns false. */
     boolean trySubmitDeletion(LockKey key) {
         Object server = store.serverOf(key);
         synchronized (this) {
@@ -95,21 +78,13 @@ final class CacheEvictionLoadLockDeleter {
         return true;
     }
 
-    /**
-     * If the deletion of this lock key is still waiting to be sent, sends it now. Otherwise a new acquisition of the
-     * key could reach Redis first, and the deletion would remove the new lock.
-     */
     void sendWaitingDeletion(LockKey key) {
         if (!backlogs.isEmpty() && removeWaiting(key)) {
             deleteLock(key).doOnTerminate(shutdown.delayClose()::markDone).subscribe();
         }
     }
 
-    /**
-     * Removes the key from the lists of keys whose deletion has not been sent yet, and returns whether it was in any.
-     * Each server has its own list. All lists are searched, because the key may have moved to another server since it
-     * was added.
-     */
+    /** Searches all backlogs, because the key may have moved to another server since it was added. */
     private synchronized boolean removeWaiting(LockKey key) {
         boolean removed = false;
         for (ServerBacklog backlog : backlogs.values()) {
@@ -129,11 +104,6 @@ final class CacheEvictionLoadLockDeleter {
         });
     }
 
-    /**
-     * Removes and returns the next key that is waiting to be deleted on the server. Called when a deletion on that
-     * server has ended, so that the next one can take its place. If no key is waiting, decrements the server's count of
-     * running deletions and returns {@code null}.
-     */
     private synchronized @Nullable LockKey pollBacklogOrFreeSlot(Object server) {
         ServerBacklog backlog = Objects.requireNonNull(backlogs.get(server), "in flight");
         LockKey next = backlog.poll();
@@ -144,9 +114,8 @@ final class CacheEvictionLoadLockDeleter {
     }
 
     /**
-     * Deletes the key, and then wakes this process's calls that wait for it. They would not notice the deletion
-     * otherwise, because Redis's client tracking does not report this process's own writes. They are woken even after a
-     * failure, because the command may have run although no reply arrived.
+     * Wakes the local waiters afterward, because tracking does not report this process's own writes. It does so even
+     * after a failure, because the command may have run.
      */
     private Mono<?> deleteLock(LockKey key) {
         return outages.recordOutcomeOf(OutageReporter.CallKind.RENEW_OR_RELEASE, key.name(),
@@ -155,10 +124,6 @@ final class CacheEvictionLoadLockDeleter {
                 .onErrorComplete();
     }
 
-    /**
-     * The keys that wait to be deleted on one server, and the number of deletions in flight there. A backlog exists
-     * only while its server has a deletion in flight.
-     */
     private static final class ServerBacklog {
 
         private final Set<LockKey> waitingKeys = new LinkedHashSet<>();

@@ -20,40 +20,34 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
- * Repeats the releases that a failover may have undone. A replica may be promoted after it has received a lock, but
+ * Replays the releases that a failover may have undone. A replica may be promoted after it has received a lock, but
  * before it has received the release. The key would then stay busy until it expires.
  *
- * <p>Each server has a list of {@link RecentReleasesForReplay}. Whenever writes may have been lost, such as after a
- * reconnect, this class makes a <i>pass</i> over the list: it reads each key, and repeats the release if the key still
- * belongs to the old holder. The {@link ReleaseReplayPacer} limits the rate. Closing does not wait for a pass, and
- * failures are not reported.
+ * <p>Whenever writes may have been lost, such as after a reconnect, this class makes a <i>pass</i> over a server's
+ * {@link RecentReleasesForReplay}: it reads each key, and repeats the release if the old holder is still there. A pass
+ * consists of <i>rounds</i> of a few keys, at the pace that the {@link ReleaseReplayPacer} allows. Closing does not
+ * wait for a pass, and failures are not reported.
  *
  * <p>A pass begins with the latest releases, which are the likeliest to be lost. It must not stop at the first free
  * key: the replica may never have received that lock, and may still have older ones.
  *
- * <p>A release is never repeated if the application knows the value that marks the key's holder
- * ({@link OwnedKey#valueKnown}). The application may reuse that value for a new lock, which the repeat would delete.
+ * <p>A release is never repeated if the application knows its owner value ({@link OwnedKey#valueKnown}). The
+ * application may reuse that value for a new lock, which the repeat would delete.
  */
 final class FailoverReleaseReplay {
 
     private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(2);
-    /**
-     * How often obsolete entries, such as those of expired keys, are removed from the lists of recent releases. This
-     * only frees memory: when releases are sent again after a failover, obsolete ones are skipped anyway.
-     */
+    /** A sweep only frees memory, because a pass skips obsolete releases anyway. */
     private static final Duration SWEEP_INTERVAL = Duration.ofSeconds(5);
 
     private final LockStore store;
     private final SharedKeyCommandBatcher batcher;
     private final TimeSource clock;
     private final ShutdownPhaseTracker shutdown;
-    /** Notifies the local waiters that a key may have changed. Its argument is the key with its prefix. */
+    /** Takes the key on the wire. */
     private final Consumer<String> onKeyChanged;
     private final ReleaseRetryThrottle throttle;
-    /**
-     * The recent releases of each server. Each server has its own list, so that the releases of busy Cluster masters do
-     * not displace the releases of a master that has failed.
-     */
+    /** Each server has its own list, so that busy Cluster masters do not displace the releases of a failed one. */
     private final Map<Object, ServerReplay> servers = new ConcurrentHashMap<>();
 
     FailoverReleaseReplay(LockStore store, SharedKeyCommandBatcher batcher, TimeSource clock,
@@ -67,8 +61,7 @@ final class FailoverReleaseReplay {
     }
 
     /**
-     * Records a release to which the key's server has just replied. A failover may promote a replica that has missed
-     * the release, and the recorded release is then sent again.
+     * Records a release to which the server has just replied.
      *
      * @param freeNanos the time from which the key should be free
      * @param expiredNanos the time by which the key will have expired even on a server that has missed the release
@@ -77,29 +70,17 @@ final class FailoverReleaseReplay {
         if (store.hasFailovers() && !owned.valueKnown().get()) {
             Entry release = new Entry(owned, freeNanos, expiredNanos);
             while (!shutdown.isTerminated() && !getOrCreateServerReplay(owned.key()).releases.tryAdd(release)) {
-                // The periodic cleanup found this server's list of releases empty, closed it, and is about to remove
-                // it. Retry with a new list.
+                // A sweep has closed this server's empty list, and is about to remove it. Retry with a new list.
             }
         }
     }
 
-    /**
-     * Starts checking whether a failover has undone recent releases, and sends those releases again. A release is
-     * undone if the new primary received the lock but not its release. Only the keys that match the predicate are
-     * checked.
-     *
-     * <p>If a check for the same server is still running, the new check replaces it, so that repeated reconnects do not
-     * multiply the load.
-     */
+    /** A new pass replaces the server's running one, so that repeated reconnects do not multiply the load. */
     void startReplay(Predicate<String> keysOnTheWire) {
         servers.values().stream().filter(server -> server.releases.tryMarkReleasesDueForCheck(keysOnTheWire))
                 .forEach(ServerReplay::startPass);
     }
 
-    /**
-     * Prevents an earlier release with this key and owner value from being repeated. The application is using the value
-     * again, so a repeat could delete its new lock.
-     */
     void excludeFromReplay(LockKey key, String value) {
         servers.values().forEach(server -> server.releases.excludeFromReplay(key, value));
     }
@@ -124,11 +105,8 @@ final class FailoverReleaseReplay {
     }
 
     /**
-     * Repeats those of the given lock releases that a failover has undone. This method reads the key's current holders
-     * from Redis, and resends the release of any former holder that is still listed.
-     *
-     * @return a {@code Mono} that emits whether the check was conclusive. It emits false if a read-only replica
-     *     answered and listed no former holder, because the primary might still list one.
+     * Emits whether the check was conclusive. It is not if a read-only replica answered and listed none of the released
+     * owner values, because the primary might still have one.
      */
     private Mono<Boolean> repeatUndoneReleases(LockKey key, List<Entry> releases) {
         return readCurrentOwners(key, releases)
@@ -149,13 +127,7 @@ final class FailoverReleaseReplay {
         return store.owners(key, shared, released, COMMAND_TIMEOUT);
     }
 
-    /**
-     * Repeats a release that a failover has undone. Then notifies this process's waiters for the key, even if no reply
-     * arrives, because the release may have run.
-     *
-     * <p>Does nothing if the application may have acquired the key again with the same owner value, because the release
-     * would delete that new lock.
-     */
+    /** Wakes the local waiters even if no reply arrives, because the release may have run. */
     private Mono<?> repeatRelease(Entry release) {
         if (release.isOwnerValueExposed()) {
             return Mono.empty();
@@ -166,9 +138,7 @@ final class FailoverReleaseReplay {
     }
 
     /**
-     * Remembers the lock releases that were recently sent to one server, and sends a release again if a failover has
-     * undone it. The repeat runs in the background, and goes to whichever server has the key by then. This object is
-     * discarded once it remembers no releases.
+     * The replay of the releases that were sent to one server. Its commands go to whichever server has the key by then.
      */
     private final class ServerReplay {
 
@@ -190,10 +160,7 @@ final class FailoverReleaseReplay {
                     .subscribe());
         }
 
-        /**
-         * Reads the next few recently released keys, and repeats any release that a failover has undone. Emits how long
-         * to wait before reading more keys, or completes empty if none was left to read.
-         */
+        /** Emits the delay before the next round, or completes empty if no key was left to read. */
         private Mono<Duration> replayNextKeysAndEmitDelay() {
             KeyBatchToCheck round = releases.nextKeysToCheck(pacer.beginRoundAndGetKeyLimit());
             if (round.releasesByKey().isEmpty()) {

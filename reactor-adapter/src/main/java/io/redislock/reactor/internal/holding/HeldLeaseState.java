@@ -12,26 +12,20 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * The state of a lock that this process holds: its key, its deadline, its age, and the calls that use it. The subclass
- * {@link HeldLease} adds the Redis commands and the timers. Inheritance puts both parts in one object, which saves
- * memory for each held lock.
+ * The state of a lease that this process holds. The subclass {@link HeldLease} adds the commands and the timers.
+ * Inheritance puts both in one object, which saves memory for each lease.
  *
- * <p>The application or an operator can take a lock away from its holder by calling {@code revoke}. The holder is then
- * told that the lock is lost, and its work is cancelled. Cancelled work may keep running for a while, so the key stays
- * in Redis to keep other callers out. The kind of work decides when the key becomes free:
+ * <p>A revocation cancels the work, but cancelled work may keep running, so the key stays to keep other callers out:
  * <ul>
- *   <li>A blocking function, a coroutine or a transaction reports its end even after a cancellation. The library renews
- *       the key until that report, because a commit, for example, can outlast the expiry. It then releases the key.
- *   <li>A plain publisher sends no signal after a cancellation. Code that got its lock from {@code acquire} reports no
- *       end either. The library stops renewing the key and lets it expire.
+ *   <li>A blocking function, a coroutine or a transaction reports its end even after a cancellation. The lease is
+ *       renewed until then, because a commit can outlast the expiry, and is then released.
+ *   <li>A plain publisher reports no end, and neither does code that got its lock from {@code acquire}. Renewal stops,
+ *       or the key might never become free, and the key is left to expire.
  * </ul>
  */
 public abstract class HeldLeaseState {
 
-    /**
-     * The loss reason reported to a holder when {@code revoke} takes its lock away. Revocation has no constant of its
-     * own in the public enum {@code LockLoss}, because adding one would break applications' exhaustive switches.
-     */
+    /** Revocation has no constant of its own, because a new one would break applications' exhaustive switches. */
     static final LockLoss REVOKED = LockLoss.MAX_HOLD_REACHED;
 
     private final TimeSource clock;
@@ -41,7 +35,7 @@ public abstract class HeldLeaseState {
     private final ReentrantHolders holders;
     private long startNanos;
     private volatile ContextView context = Context.empty();
-    /** Whether the required replicas have yet to acknowledge the acquisition. Guarded by this object's monitor. */
+    /** Guarded by this object's monitor. */
     private boolean awaitingReplicas;
     private volatile boolean revoked;
 
@@ -56,22 +50,15 @@ public abstract class HeldLeaseState {
         this.holders = new ReentrantHolders(shutdown);
     }
 
-    /**
-     * Handles the loss of the lease. It is called once, on the thread that detects the loss, which may belong to an
-     * unrelated caller.
-     */
+    /** Called once, on the thread that detects the loss, which may belong to an unrelated caller. */
     abstract void onLoss(LockLoss reason);
 
-    /** Records the Reactor context of the subscriber to which the lease is granted. */
     void onGrantedTo(ContextView subscriber) {
         context = subscriber;
         holders.recordFirstHolderWork(subscriber);
     }
 
-    /**
-     * Returns the Reactor context of the subscriber that acquired the lock. Background commands, such as renewals, use
-     * this context because they have no subscriber of their own.
-     */
+    /** Returns the acquiring subscriber's context, which background commands such as renewals use. */
     Context context() {
         return Context.of(context);
     }
@@ -96,10 +83,7 @@ public abstract class HeldLeaseState {
         return ownedKey.key().sharing();
     }
 
-    /**
-     * Returns the lease's fencing token, or {@link io.redislock.internal.protocol.AcquireReply#NO_FENCING_TOKEN} if the
-     * lock is not fenced.
-     */
+    /** Returns {@link io.redislock.internal.protocol.AcquireReply#NO_FENCING_TOKEN} if the lock is not fenced. */
     public long fencingToken() {
         return fencingToken;
     }
@@ -112,15 +96,11 @@ public abstract class HeldLeaseState {
         return holders;
     }
 
-    /** Returns the time for which the lease has been held so far. */
     public Duration heldDuration() {
         return Duration.ofNanos(clock.nanoTime() - startNanos);
     }
 
-    /**
-     * Records that the required replicas have acknowledged the acquisition of the lock. {@link #heldDuration()} counts
-     * from now on. Returns false if the lock was lost during the wait for the replicas.
-     */
+    /** Restarts {@link #heldDuration()}. Returns false if the lease has ended during the wait for the replicas. */
     public synchronized boolean tryMarkReplicated() {
         startNanos = clock.nanoTime();
         awaitingReplicas = !lease.isHeld();
@@ -128,8 +108,8 @@ public abstract class HeldLeaseState {
     }
 
     /**
-     * Returns whether the required replicas have yet to acknowledge the acquisition. Such a lease has not been reported
-     * to the listeners as acquired, so its loss or release is not reported either.
+     * While the required replicas have yet to acknowledge the acquisition, the listeners have not been told of it, so a
+     * loss or release is not reported either.
      */
     public boolean isAwaitingReplicas() {
         if (!RequiredReplicas.areRequiredBy(options())) {
@@ -140,7 +120,6 @@ public abstract class HeldLeaseState {
         }
     }
 
-    /** Marks the lease and its holders as revoked. Returns false if the lease has ended or is already revoked. */
     synchronized boolean tryMarkRevoked() {
         if (revoked || !lease.isHeld()) {
             return false;
@@ -155,32 +134,18 @@ public abstract class HeldLeaseState {
     }
 
     /**
-     * Returns whether {@code revoke} has taken this lock from its holder, first waiting for any revocation in progress.
-     *
-     * <p>A revocation tells the holder and the listeners that the lock is lost. Code that handles a release or loss
-     * calls this method to avoid reporting the lock's end a second time. The unsynchronized {@link #isRevoked} could
-     * miss a concurrent revocation.
+     * Unlike {@link #isRevoked}, this method waits for a revocation in progress. A revocation reports the end of the
+     * lease, so a concurrent release or loss must not miss it and report the end again.
      */
     synchronized boolean wasRevokedWhileHeld() {
         return revoked;
     }
 
-    /**
-     * Returns whether a release must leave the key to expire instead of deleting it. That is so if {@code revoke} has
-     * taken a lock away from the holder, but the holder's code may still be running.
-     */
+    /** Returns whether work that a revocation has cancelled may still be running. */
     boolean mustLeaveKeyToExpire() {
         return revoked && !holders.hasRevokedWorkStopped() || holders.mayRevokedWorkBeRunning();
     }
 
-    /**
-     * Returns whether the library should stop renewing this lock and let it expire, after {@code revoke} has cancelled
-     * the holder's work.
-     *
-     * <p>Cancelled work may keep running, so the library normally renews the lock until the work reports its end. Some
-     * work, such as a plain publisher, never reports its end after a cancellation. This method returns true for such
-     * work, because the lock might otherwise never be freed.
-     */
     boolean mustStopRenewingAfterRevocation() {
         return mustLeaveKeyToExpire() && holders.runningActivities().isEmpty();
     }

@@ -11,30 +11,20 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
 /**
- * Writes the {@link HolderNote}s of one {@code ReactiveRedisLocks}. A note is a separate Redis key that tells an
- * operator which application instance holds a lock, and since when. Its name is {@code <key>:redislock-holder-<hash of
- * the owner value>}.
+ * Writes {@link HolderNote}s. A note is a separate Redis key, {@code <key>:redislock-holder-<hash of the owner value>},
+ * that tells an operator which instance holds a lock, and since when.
  *
- * <p>Once a lock has been held for one second, its {@link LeaseExpiryAndMaxHoldTimer} asks this class to write the
- * note. The note's TTL is twice the time that the lock has left. If the lock is extended beyond that TTL, the note is
- * written again. Releasing the lock deletes the note. If the lock's key stays in Redis after the release, as with
- * {@code holdAtLeast}, the note instead expires together with the key.
+ * <p>A release deletes the note. If the lock's key outlives the release, as with {@code holdAtLeast}, the note expires
+ * together with the key instead.
  *
- * <p>The number of notes is limited. If a lock gets no note because of that limit, the write is tried again when the
- * lock is extended.
+ * <p>The number of notes is limited. If a lease gets no note because of that, the write is tried again when the lease
+ * is extended.
  */
 public final class HolderNoteWriter {
 
-    /**
-     * How long a lock must be held before its holder note (which instance holds it, and since when) is written to
-     * Redis. A lock that is released sooner thus costs no extra command.
-     */
+    /** A lease that is released sooner gets no note, and so costs no extra command. */
     static final Duration MIN_HOLD_TIME = Duration.ofSeconds(1);
 
-    /**
-     * This writer normally stops creating notes once it has this many. A note is an extra Redis key that tells
-     * operators who holds a lock.
-     */
     private static final int MAX_NOTES = 1_000;
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.holding.HolderNotes");
 
@@ -51,33 +41,21 @@ public final class HolderNoteWriter {
         return new HolderNote(instanceName, held.clock().wallMillis() - held.heldDuration().toMillis());
     }
 
-    /**
-     * Writes the lease's holder note, a separate Redis key that says who holds the lock and since when. If the note
-     * exists already, it is written again only if it would expire before the lease does.
-     */
     void writeOrRefresh(HeldLeaseState held) {
-        // The number of holder notes is limited, and ordinary locks could leave no room for the note of an elected
-        // leader (whileLeader). So apply twice the limit if only a leader uses this lock.
+        // A leader has a higher limit, because ordinary locks could otherwise leave no room for its note.
         StoredNote note = getOrCreateNote(held, held.holders().isHeldOnlyForLeadership() ? 2 * MAX_NOTES : MAX_NOTES);
         if (note == null) {
             return;
         }
         note.extendToCover(held.lease().remaining());
-        // If another thread has ended the lease meanwhile, delete the note. The other thread's cleanup may have run
-        // before the write above.
+        // If another thread has ended the lease meanwhile, its cleanup may have run before the write above.
         if (!held.lease().isHeld()) {
             stopTrackingNote(held);
             note.writeWithTtl(Duration.ZERO);
         }
     }
 
-    /**
-     * Cleans up the holder note (the record in Redis of which instance holds the lock) after a lease has ended. The
-     * lock's key may outlive the release, as with {@code holdAtLeast}, so the note is set to expire together with that
-     * key.
-     *
-     * @param keyRetention how long the lock's key stays in Redis; zero or less deletes the note at once
-     */
+    /** A {@code keyRetention} of zero or less deletes the note at once. */
     void expireNoteWithLockKey(HeldLeaseState held, Duration keyRetention) {
         StoredNote note = stopTrackingNote(held);
         if (note != null) {
@@ -98,10 +76,7 @@ public final class HolderNoteWriter {
         private final HeldLeaseState held;
         private final String text;
 
-        /**
-         * When this note (the Redis key that tells who holds the lock) expires, as the time since the lock was
-         * acquired.
-         */
+        /** When the note expires, measured like {@link HeldLeaseState#heldDuration()}. */
         private volatile Duration expiresAtHoldTime = Duration.ZERO;
 
         StoredNote(HeldLeaseState held) {
@@ -109,10 +84,7 @@ public final class HolderNoteWriter {
             this.text = createNoteFor(held).format();
         }
 
-        /**
-         * Rewrites the note (the Redis key that tells operators who holds the lock) if it would expire before the lease
-         * does. The new TTL is twice the remaining lease, so that most renewals need no extra command for the note.
-         */
+        /** The TTL is twice the remaining lease, so that most renewals need no extra command for the note. */
         void extendToCover(Duration remaining) {
             Duration leaseEnd = held.heldDuration().plus(remaining);
             if (leaseEnd.compareTo(expiresAtHoldTime) > 0) {

@@ -19,8 +19,8 @@ import reactor.core.CoreSubscriber;
 import reactor.util.context.ContextView;
 
 /**
- * Sends the acquisitions of one {@code ReactiveRedisLocks}, and holds the collaborators that all its leases use. A
- * {@link HeldLease} refers to this one object instead of to each collaborator, which keeps the lease small.
+ * Sends attempts, and holds the collaborators that all leases use. A {@link HeldLease} refers to this one object
+ * instead of to each collaborator, which keeps the lease small.
  */
 public final class LeaseServices {
 
@@ -67,59 +67,42 @@ public final class LeaseServices {
                 "The releases of {} more locks were not confirmed in time, the last being {}");
     }
 
-    /** Generates a new random owner value for each of the {@code count} leases that an attempt tries to acquire. */
     public List<OwnerToken> newOwnerTokens(int count) {
         return count == 1 ? List.of(ownerTokens.next()) : Stream.generate(ownerTokens::next).limit(count).toList();
     }
 
-    /**
-     * Sends an attempt to acquire the key, and passes the reply to the subscriber.
-     *
-     * @param owners one owner value for each requested lease. A read lock or semaphore can grant several leases at
-     *     once.
-     */
+    /** Sends an attempt with one owner value for each requested lease. A shared key can grant several at once. */
     public void sendAcquisition(LockKey key, List<OwnerToken> owners, LockOptions options, Duration timeout,
             CoreSubscriber<Answer<AcquireReply>> subscriber) {
         Fencing fencing = Extensions.fencing(options, options.expiry(), AcquireReply.NO_FENCING_TOKEN,
                 fencingRetention, subscriber.currentContext());
-        // Evicting a cache entry queues a deletion of the lock under which that entry is loaded. If such a deletion is
-        // queued for this key, send it first. Sent later, it would delete the lock that this attempt acquires.
+        // If it were sent later, a waiting deletion would remove the lock that this attempt acquires.
         evictor.sendWaitingDeletion(key);
         SharedKeyCommandBatcher.subscribeInCallerContext(batcher.acquire(key, owners, options.expiry(), fencing,
                 timeout),
                 subscriber);
     }
 
-    /**
-     * Deletes the lock of an evicted cache entry in the background; see
-     * {@link CacheEvictionLoadLockDeleter#trySubmitDeletion}.
-     */
+    /** See {@link CacheEvictionLoadLockDeleter#trySubmitDeletion}. */
     public boolean tryDeleteCacheLockInBackground(LockKey key) {
         return evictor.trySubmitDeletion(key);
     }
 
-    /** Starts a release that no caller waits for; see {@link ReleaseSender#releaseInBackground}. */
     public void releaseInBackground(OwnedKey owned, Duration keyLife, ContextView context) {
         releaseSender.releaseInBackground(owned, keyLife, context);
     }
 
-    /**
-     * Repeats the recent releases of the matching keys if a failover has undone them; see
-     * {@link FailoverReleaseReplay}.
-     */
     public void replayReleases(Predicate<String> keysOnTheWire) {
         replay.startReplay(keysOnTheWire);
     }
 
     /**
-     * Keeps an earlier release of this key and value from being sent again after a failover. The application is locking
-     * the key with the same value again, so the repeated release would delete its new lock.
-     *
-     * <p>Call this method twice for each acquisition or extension whose value the application supplies:
+     * Keeps a replay from deleting a lock that the application takes with an owner value that was used before. Call
+     * this method twice for each acquisition or extension whose value the application supplies:
      * <ul>
      *   <li>Before sending the command, so that no repeated release is sent right behind it.
-     *   <li>After the reply. A release is recorded for repeating only once Redis answers it, which may happen after the
-     *       first call.
+     *   <li>After the reply, because a release is recorded only once Redis answers it, which may be after the first
+     *       call.
      * </ul>
      */
     public void excludeValueFromReplay(LockKey key, String value) {
@@ -128,16 +111,12 @@ public final class LeaseServices {
         }
     }
 
-    /** Creates a wait for the replicas to acknowledge a write to the key. The timeout starts with this call. */
+    /** The timeout starts with this call. */
     public ReplicaWait newReplicaWait(OwnedKey owned, Duration timeout) {
         return new ReplicaWait(store, signals, owned, timeout);
     }
 
-    /**
-     * Stops the background activity, and logs the warnings that have been collected but not logged yet. Each timer
-     * stops as soon as it has no timeout left to fire, so timeouts that are already set still fire. Recent releases are
-     * no longer sent again after a failover.
-     */
+    /** Ends the replay too. Timeouts that are already set still fire, and each timer stops after its last one. */
     public void stopTimersAndFlushWarnings() {
         deadlines.close();
         expiryDeadlines.close();

@@ -1,21 +1,13 @@
 package io.redislock.reactor.internal.holding;
 
-/**
- * Is told when a held lease is released, lost or changed, so that the calls of this process that wait for the same key
- * can react.
- */
+/** Receives the events of held leases, so that the local waiters for the same key can react. */
 public interface LocalWaitersLeaseListener {
 
-    /** Returns whether any call of this process is waiting for the key. */
     boolean isAwaited(String keyOnTheWire);
 
-    /** Hands the lease off to the next local waiter if possible, and otherwise releases the key in Redis. */
     void handOffOrRelease(HolderRelease release);
 
-    /**
-     * Reports that the lease's release has just been sent. An attempt to acquire the key that is sent from now on
-     * normally runs after that release.
-     */
+    /** An attempt that is sent from now on normally runs after the release. */
     void onReleaseSent(HeldLease lease);
 
     void onReleaseReply(String keyOnTheWire);

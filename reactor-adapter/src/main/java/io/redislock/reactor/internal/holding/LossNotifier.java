@@ -15,23 +15,19 @@ import reactor.core.publisher.Sinks;
  */
 final class LossNotifier implements Executor {
 
-    /**
-     * Emits the loss, or completes on release. The sink need not be serialized, because the lease's state machine has
-     * already decided which of the two came first.
-     */
+    /** The sink need not be serialized, because the {@code Lease} has already decided between loss and release. */
     private final Sinks.One<LockLoss> sink = Sinks.unsafe().one();
     private volatile @Nullable PendingLossHandlers announcement;
     private volatile Sinks.@Nullable Empty<Void> reportCompletion;
 
-    /** Returns a {@code Mono} that emits the reason for a loss, or completes empty if the lease is released first. */
+    /** Emits the reason for a loss, or completes empty if the lease is released first. */
     Mono<LockLoss> asMono() {
         return new MonoLosslessPublishOn<>(sink.asMono(), this);
     }
 
     /**
-     * Delivers a signal to one subscriber. When called from inside {@link #announceLoss}, submits the signal as a
-     * separate task, so that a slow subscriber cannot delay the others. Otherwise runs the signal at once, for example
-     * for a subscriber that arrives after the loss.
+     * Delivers a signal to one subscriber: as a separate task from inside {@link #announceLoss}, and otherwise at once,
+     * for example to a subscriber that arrives after the loss.
      */
     @Override
     public void execute(Runnable signal) {
@@ -48,8 +44,7 @@ final class LossNotifier implements Executor {
     }
 
     /**
-     * Tells the listeners and the subscribers of {@code lost()} that the lock is lost. A lease can be lost twice, by
-     * being revoked and then expiring. The subscribers get only the first reason.
+     * A lease can be lost twice, by being revoked and then expiring. The subscribers get only the first reason.
      *
      * @param handlers runs {@code report} and each subscriber as separate tasks
      * @param report logs the loss and notifies the listeners
@@ -82,17 +77,10 @@ final class LossNotifier implements Executor {
         }
     }
 
-    /**
-     * Runs the handlers of one lost lease as separate tasks, and runs a callback when they have all returned. One
-     * handler logs the loss and notifies the listeners. Each of the others signals the loss to one subscriber.
-     */
     private static final class PendingLossHandlers {
 
         private final Thread thread = Thread.currentThread();
-        /**
-         * The number of handlers that have not returned yet. It starts at one, which is subtracted when all handlers
-         * have been submitted, so that the count cannot reach zero too early.
-         */
+        /** Starts at one, so that it cannot reach zero before all handlers have been submitted. */
         private final AtomicInteger pendingHandlers = new AtomicInteger(1);
         private final Executor handlerExecutor;
         private final Runnable onAllHandled;

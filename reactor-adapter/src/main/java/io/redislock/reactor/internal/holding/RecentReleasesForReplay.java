@@ -16,82 +16,47 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A list of the locks that this process has recently released on one server. A failover can undo a release, because the
- * promoted replica may not have received it. So after a reconnect, {@link FailoverReleaseReplay} reads each listed key,
- * and repeats the release if the old holder is still there.
+ * The releases that were recently sent to one server, for {@link FailoverReleaseReplay}. The promoted replica may be
+ * behind by any number of writes, and so may still have any earlier holder of a key. The list therefore keeps every
+ * release of a key, even one that found the key absent.
  *
- * <p>A reconnect marks releases as <i>due</i>, which means waiting for that check. Due releases are checked in batches,
- * newest first. Failed checks are normally retried last, so that an unreadable key holds up no other key.
+ * <p>A pass marks releases as <i>due</i> until they have been checked. Failed checks are normally retried last, so that
+ * an unreadable key holds up no other key.
  *
- * <p>The replica may be behind by any number of writes, and so may still have any earlier holder of a key. The list
- * therefore keeps every release of a key, even one that found the key absent.
+ * <p>The list is limited by size and by age, and also drops a release once its key would have expired anyway. Age is
+ * measured on an artificial clock, the <i>position</i>, which each recorded release advances by the time since the
+ * previous one, but by one second at most. A failover is one long pause, so on a real clock the list would forget the
+ * releases just when they are needed.
  *
- * <p>The list normally keeps releases for 15 seconds and uses at most 4 MB. Due releases may stay longer and use up to
- * 8 MB. A release is also dropped once its key would have expired anyway.
+ * <p>This object's monitor guards the mutable fields of the list and of its entries.
  */
 final class RecentReleasesForReplay {
 
     /**
-     * How long a release is remembered, so that it can be sent again if a failover undoes it. Sentinel demotes a
-     * replaced primary only after about ten seconds, and until then a process may send it releases that the new primary
-     * never sees.
+     * Sentinel demotes a replaced primary only after about ten seconds. Until then, a process may send it releases that
+     * the new primary never sees.
      */
     private static final long RETENTION_NANOS = Duration.ofSeconds(15).toNanos();
-    /**
-     * Limits how much older the remembered lock releases can get during a Redis outage.
-     *
-     * <p>This class remembers releases for 15 seconds, to resend any that a failover undoes. It measures that time by
-     * adding up the pauses between successful releases, and counts each pause only up to this limit. A failover is one
-     * long pause. Without the limit, the class would forget the releases just when it needs to resend them.
-     */
     private static final long MAX_COUNTED_SILENCE_NANOS = Duration.ofSeconds(1).toNanos();
     private static final int MAX_BYTES = 4 << 20;
-    /**
-     * The memory limit for the list of recent releases while they are being checked, in case a failover has undone
-     * them. It is twice the normal limit, so that new releases do not push out the unchecked ones.
-     */
+    /** This limit is higher so that new releases do not push out the due ones. */
     private static final int MAX_BYTES_WHILE_DUE = 8 << 20;
     /** The estimated heap size of an entry with its key and owner value, not counting the key's characters. */
     private static final int ENTRY_OVERHEAD_BYTES = 200;
     private static final long CURSOR_START = Long.MAX_VALUE;
 
-    /**
-     * One recorded release. It omits the call's options and Reactor context, because they could keep the application's
-     * objects from being garbage collected.
-     */
+    /** Omits the call's options and Reactor context, which could keep the application's objects alive. */
     static final class Entry {
 
         final LockKey key;
         final String value;
-        /**
-         * The time from which the key should be free. It is later than the release if the release only set the key's
-         * expiry, as for {@code holdAtLeast}.
-         */
+        /** Later than the release if that only set the key's expiry, as for {@code holdAtLeast}. */
         final long keyFreeAtNanos;
         private final AtomicBoolean valueKnown;
-        /**
-         * The time after which this release is not worth repeating, for example because its key has expired anyway.
-         * Guarded by the monitor of the enclosing list.
-         */
         private long obsoleteAtNanos;
-        /**
-         * The time of this lock release on an artificial clock, in nanoseconds. The enclosing list uses this time to
-         * order its releases and to drop old ones. The clock advances only when a release is recorded, and by one
-         * second at most, so releases barely age during a Redis outage. Guarded by the monitor of the enclosing
-         * {@link RecentReleasesForReplay}.
-         */
         private long position;
-        /**
-         * Whether the library still has to check that this release is in effect. The check is needed after a reconnect,
-         * because a failover may have promoted a replica that never received the release. Guarded by the monitor of the
-         * enclosing list.
-         */
         private boolean dueForCheck;
 
-        /**
-         * @param expiredNanos the time by which the key will have expired, even on a replica that never received the
-         *     release
-         */
         Entry(OwnedKey owned, long keyFreeAtNanos, long expiredNanos) {
             this.key = owned.key();
             this.value = owned.value();
@@ -100,10 +65,6 @@ final class RecentReleasesForReplay {
             this.obsoleteAtNanos = expiredNanos;
         }
 
-        /**
-         * Returns whether the application knows the released lock's owner value. If so, this release must not be
-         * repeated after a failover: it could delete a new lock that the application has acquired with the same value.
-         */
         boolean isOwnerValueExposed() {
             return valueKnown.get();
         }
@@ -117,55 +78,24 @@ final class RecentReleasesForReplay {
         }
     }
 
-    /**
-     * One batch of recently released keys to read after a reconnect, to check whether a failover has undone their
-     * releases. Each reconnect starts a new pass through all recent releases, one batch at a time.
-     *
-     * @param passNumber identifies the pass that this batch is part of
-     * @param releasesByKey the keys to read, each with the releases to check
-     * @param nextCursor the position in the list of recent releases after which the next batch starts
-     */
+    /** The keys of one round, each with its due releases. The next round starts below {@code nextCursor}. */
     record KeyBatchToCheck(long passNumber, Map<LockKey, List<Entry>> releasesByKey, long nextCursor) {
     }
 
     private final TimeSource clock;
     private final BooleanSupplier rateLimited;
-    /** The recorded releases, latest first. Guarded by this object's monitor. */
+    /** The latest release comes first. */
     private final Deque<Entry> entries = new ArrayDeque<>();
-    /** The estimated heap size of all entries. Guarded by this object's monitor. */
     private int bytes;
-    /**
-     * The current time, in nanoseconds, on a clock that measures the age of the recorded lock releases. Guarded by this
-     * object's monitor.
-     *
-     * <p>Each newly recorded release advances the clock by the real time since the previous release, but by one second
-     * at most. During a Redis outage no release is recorded, so the clock stands still. Even a long outage therefore
-     * does not make this class discard releases as too old.
-     */
+    /** The artificial clock, in nanoseconds. */
     private long position;
-    /** The time at which the latest release was added. Guarded by this object's monitor. */
     private long lastReplyNanos;
-    /**
-     * Finds a recorded release by the value that its holder had stored in the lock's key. Only
-     * {@link #excludeFromReplay} needs this index, so it is built on first use to save memory. Guarded by this object's
-     * monitor.
-     */
+    /** Built on first use to save memory, because only {@link #excludeFromReplay} needs it. */
     private @Nullable Map<String, Entry> entriesByOwnerValue;
-    /**
-     * The number of the current pass. A pass is one check of the recorded releases, to find those that were lost in a
-     * failover. Each reconnect starts a new pass. A late reply from an earlier pass does not mark a release as checked,
-     * because the reply may have come from the old primary. Guarded by this object's monitor.
-     */
+    /** A late reply from an earlier pass leaves a release due, because it may have come from the old primary. */
     private long passNumber;
-    /**
-     * Where to continue the search for releases that a failover has undone. The search goes from newest to oldest, and
-     * continues with the entries whose {@code position} is below this value. Guarded by this object's monitor.
-     */
+    /** The pass continues with the entries whose position is below this value. */
     private long cursor = CURSOR_START;
-    /**
-     * Whether the periodic cleanup has found the list empty and closed it. A closed list accepts no entries. Guarded by
-     * this object's monitor.
-     */
     private boolean closed;
 
     RecentReleasesForReplay(TimeSource clock, BooleanSupplier rateLimited) {
@@ -174,18 +104,13 @@ final class RecentReleasesForReplay {
         this.lastReplyNanos = clock.nanoTime();
     }
 
-    /**
-     * Remembers a lock release to which Redis has just replied, so that it can be sent again if a failover undoes it.
-     * Drops the oldest entries if they exceed the limits on age or size. Returns false, and adds nothing, if the
-     * periodic cleanup has already found this list empty and taken it out of use.
-     */
+    /** Returns false, and adds nothing, if a sweep has closed the list. */
     synchronized boolean tryAdd(Entry entry) {
         if (closed) {
             return false;
         }
         long now = clock.nanoTime();
-        // Each recorded release gets a timestamp, which also serves as its position in the list. Advance the time by at
-        // least one nanosecond, so that no two releases have the same position.
+        // Advance by at least one nanosecond, so that no two releases have the same position.
         position += Math.max(1, Math.min(now - lastReplyNanos, MAX_COUNTED_SILENCE_NANOS));
         lastReplyNanos = now;
         entry.position = position;
@@ -201,14 +126,11 @@ final class RecentReleasesForReplay {
     }
 
     private boolean mustDrop(Entry oldest, long now) {
-        // After a reconnect, the library checks each release in this list, in case a failover has undone it. A release
-        // that still awaits its check may stay beyond the list's usual age and size limits.
-        // On a rate-limited server, however, the usual limits apply. Checks run slowly there, so unchecked releases
-        // would pile up. Once the checks returned to full speed, that backlog would use up the server's request quota.
+        // A due release may outstay the usual limits, except on a rate-limited server. Checks are slow there, so due
+        // releases would pile up, and use up the server's quota once the checks returned to full speed.
         if (oldest.dueForCheck && !oldest.isObsolete(now) && !rateLimited.getAsBoolean()) {
-            // Drop this unchecked release only if the list exceeds twice its usual size limit. That makes room for
-            // newer releases, which the next failover could undo. If a failover did undo the dropped release, its key
-            // stays locked until it expires.
+            // Make room for newer releases, which the next failover could undo. If the dropped release was undone, its
+            // key stays locked until it expires.
             return bytes > MAX_BYTES_WHILE_DUE;
         }
         return bytes > MAX_BYTES || position - oldest.position > RETENTION_NANOS;
@@ -221,10 +143,6 @@ final class RecentReleasesForReplay {
         }
     }
 
-    /**
-     * Ensures that the release with this key and value is not sent again after a failover. The application is locking
-     * the key with the same value again, so a repeated release would delete its new lock.
-     */
     synchronized void excludeFromReplay(LockKey key, String value) {
         if (entriesByOwnerValue == null) {
             Map<String, Entry> all = new HashMap<>();
@@ -233,16 +151,11 @@ final class RecentReleasesForReplay {
         }
         Entry released = entriesByOwnerValue.get(value);
         if (released != null && released.key.equals(key)) {
-            // Flag the release instead of removing it from the list. A task that repeats releases after a failover may
-            // already have taken it from the list, and reads this flag just before sending.
+            // Removing the entry would not do: a pass may already have it, and reads this flag just before sending.
             released.valueKnown.set(true);
         }
     }
 
-    /**
-     * Removes the releases that will never be sent again after a failover, for example because their keys have expired.
-     * If the list is then empty, closes it to new entries and returns true.
-     */
     synchronized boolean sweepAndCloseIfEmpty() {
         long now = clock.nanoTime();
         for (int remaining = entries.size(); remaining > 0; remaining--) {
@@ -258,10 +171,7 @@ final class RecentReleasesForReplay {
         return closed;
     }
 
-    /**
-     * Flags the recent releases of the matching keys, so that each is checked in case a failover has undone it. Called
-     * after a reconnect. Returns false, and changes nothing, if no release matches.
-     */
+    /** Begins a new pass. Returns false, and changes nothing, if no release matches. */
     synchronized boolean tryMarkReleasesDueForCheck(Predicate<String> keysOnTheWire) {
         List<Entry> affected = entries.stream().filter(entry -> keysOnTheWire.test(entry.key.onTheWire())).toList();
         if (affected.isEmpty()) {
@@ -269,17 +179,14 @@ final class RecentReleasesForReplay {
         }
         affected.forEach(entry -> entry.dueForCheck = true);
         passNumber++;
-        // After a reconnect, the library scans the recorded lock releases from newest to oldest, to find those that a
-        // failover has undone. Restart that scan at the newest release. The new scan also covers any releases that an
-        // earlier scan has left unchecked.
+        // The new pass also covers the releases that an earlier pass has left due.
         cursor = CURSOR_START;
         return true;
     }
 
     /**
-     * Returns the next group of keys to read in Redis, to check whether a failover has undone their releases.
-     * Successive groups go from the latest release to the oldest. After the oldest, they start again at the latest, to
-     * retry the releases whose check has failed. The group is empty when no release is left to check.
+     * Starts again at the latest release after the oldest, to retry the failed checks. The result is empty when no
+     * release is left to check.
      */
     synchronized KeyBatchToCheck nextKeysToCheck(int maxKeys) {
         KeyBatchToCheck next = collectDueKeysBeforePosition(cursor, maxKeys);
@@ -305,29 +212,23 @@ final class RecentReleasesForReplay {
     }
 
     /**
-     * Marks the recent releases of one lock key as checked. The check reads the key after a reconnect, and resends any
-     * release that a failover has undone. This method is called only after the read and the resends have succeeded.
+     * Called only after the read of one key and any repeats of its releases have succeeded.
      *
-     * @param round the batch of keys that included this key
-     * @param releases the key's releases that were checked
-     * @param onPrimary whether the check was conclusive. False if a read-only replica answered and listed none of the
-     *     released locks, because the primary may still have one.
+     * @param onPrimary whether the check was conclusive, which a read-only replica's answer may not be
      */
     synchronized void onReleasesChecked(KeyBatchToCheck round, List<Entry> releases, boolean onPrimary) {
         long endOfWindow = clock.nanoTime() + RETENTION_NANOS;
         for (Entry release : releases) {
-            // If the primary has confirmed that the released lock is gone, the release need not be remembered much
-            // longer. But a failover may be about to replace that primary. So keep the release for up to 15 more
-            // seconds, and let a reconnect in that time check it again. Only ever shorten the time for which it is
-            // kept, or frequent reconnects would repeat the check forever.
+            // The primary no longer has the lock, but a failover may be about to replace it. So keep the release a
+            // while longer for the next pass. Only ever shorten that time, or frequent reconnects would repeat the
+            // check forever.
             if (onPrimary && endOfWindow - release.obsoleteAtNanos < 0) {
                 release.obsoleteAtNanos = endOfWindow;
             }
         }
         if (round.passNumber == passNumber) {
             releases.forEach(release -> release.dueForCheck = false);
-            // Move on to the next batch of keys. If every read in a batch fails, this line is not reached, and the same
-            // batch is read again.
+            // If every read of a round fails, the cursor stays, and the same keys are read again.
             cursor = round.nextCursor;
         }
     }

@@ -11,19 +11,13 @@ import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Slows down the retries of lock releases that a server has rejected, so that they do not use up the server's request
- * quota.
+ * Slows down the retries of releases that a server has rejected, so that they do not use up its request quota.
  *
- * <p>A server that is over its quota rejects commands with an error. Such errors have no standard text, so the library
- * does not recognize them. When an acquisition gets an unrecognized error, the library cannot tell whether the command
- * has set the key. So it sends a <i>cleanup release</i>, which deletes the key if it was set. The server may reject
- * that release too, so rejected releases pile up quickly.
+ * <p>Quota errors have no standard text, so the outcome of an attempt that gets one is unknown, and a cleanup release
+ * follows in case it has set the key. The server may reject that too, so rejected releases pile up quickly.
  *
- * <p>Releases that got the same error from the same server wait in one {@link RetryQueue}. An application's release of
- * a lock that it held goes ahead of the cleanup releases.
- *
- * <p>The cause of the error may be a quota, or just a short outage of the server. A queue finds out which by going
- * through three states, in this order:
+ * <p>Releases that got the same error from the same server wait in one {@link RetryQueue}. The cause may be a quota, or
+ * just a short outage. A queue finds out which by going through three states, in this order:
  * <ol>
  *   <li>{@code REJECTING}: the cause is unknown. The queue sends five releases a second, until one succeeds.
  *   <li>{@code OPEN}: the queue assumes that the cause was an outage, which is now over. It sends all releases at once,
@@ -32,40 +26,28 @@ import org.jspecify.annotations.Nullable;
  *       succeed.
  * </ol>
  *
- * <p>A busy application can add more than twenty releases a second to a queue, so the queue needs a way to keep up.
- * It therefore counts the application's releases that the server accepts directly, without queueing. For every two of
- * them, the queue sends one extra retry. These extra retries cannot flood the server: a low quota allows few
- * acquisitions, hence few releases, and hence few extra retries.
+ * <p>A busy application can add releases faster than that. So a queue sends one extra retry for every two holders'
+ * releases that its server accepts without queueing. These retries cannot flood the server: a low quota allows few
+ * acquisitions, and hence few releases.
  */
 final class ReleaseRetryThrottle {
 
     /**
-     * The order in which queued releases are sent, most urgent first.
-     * <ol>
-     * <li>{@code HOLDER}: a holder releases its lock.
-     * <li>{@code ACQUIRED}: the library frees a key that it has acquired, but that no caller holds.
-     * <li>{@code MAYBE_ACQUIRED}: the same, but the library does not know whether it has acquired the key.
-     * <li>{@code PRECAUTIONARY_REPEAT}: the library repeats a release that Redis has confirmed, in case a delayed
-     *     acquire command has taken the key again.
-     * </ol>
+     * The order in which queued releases are sent, most urgent first. {@code ACQUIRED} and {@code MAYBE_ACQUIRED} are
+     * cleanups of a key that no caller holds, and that the engine has or may have acquired. {@link ReleaseSender}
+     * explains the precautionary repeat.
      */
     enum Priority { HOLDER, ACQUIRED, MAYBE_ACQUIRED, PRECAUTIONARY_REPEAT }
 
-    /** A release that waits in a {@link RetryQueue} for permission to be sent. */
     interface ThrottledRelease {
 
         Priority priority();
 
-        /**
-         * Returns whether the release is no longer worth sending, because its key has expired or the
-         * {@code ReactiveRedisLocks} has finished closing.
-         */
         boolean shouldGiveUp();
 
         /**
-         * Sends this release to Redis, unless that is no longer worthwhile. Called on the timer thread when the
-         * release's wait in {@code retryQueue} is over. Implementations must call
-         * {@link RetryQueue#speedUpAfterSuccess} if the command succeeds.
+         * Called on the timer thread. If the command succeeds, the release must call
+         * {@link RetryQueue#speedUpAfterSuccess}.
          */
         void sendNowOrGiveUp(RetryQueue retryQueue);
     }
@@ -79,32 +61,23 @@ final class ReleaseRetryThrottle {
     private static final Duration PAUSE_AFTER_SUCCESS = Duration.ofMillis(50);
     private static final int HOLDER_RELEASES_PER_TOKEN = 2;
     /**
-     * How long a retry queue is kept after its last use, even though it is empty.
-     *
-     * <p>When Redis rejects a release, the release is assigned a queue at once, but joins that queue only after a
-     * backoff delay. If the queue were discarded during the delay, the release would be sent without any rate limit.
+     * A rejected release is assigned a queue at once, but joins it only after a backoff. If the empty queue were
+     * discarded meanwhile, the release would be sent without any limit.
      */
     private static final Duration EMPTY_QUEUE_RETENTION = Duration.ofSeconds(2);
     /**
-     * Limits the number of queues in which rejected releases wait for a retry. Normally there is one queue for each
-     * server and error text. Once this many exist, all new error texts from a server share one extra queue. Otherwise
-     * errors that quote the rejected command, and so are all different, would each create a queue.
+     * Beyond this limit, all new error texts from a server share one extra queue. Otherwise errors that quote the
+     * rejected command would each create a queue.
      */
     private static final int MAX_QUEUES = 16;
-    /**
-     * Matches the numbers in an error text, such as counts and addresses. Rejected releases are grouped by error text
-     * for their retries, and texts that differ only in numbers belong in one group.
-     */
+    /** Error texts that differ only in numbers, such as counts and addresses, share a queue. */
     private static final Pattern NUMBERS = Pattern.compile("\\d+");
 
     private final TimeSource clock;
     private final ShutdownPhaseTracker shutdown;
-    /** The queue for each server and error text. The map and the queues are guarded by this object's monitor. */
+    /** The map and the queues are guarded by this object's monitor. */
     private final Map<RetryQueueKey, RetryQueue> queues = new LinkedHashMap<>();
-    /**
-     * Whether any queue of rejected releases exists. Normally none does, and this flag lets a release find that out
-     * without taking the monitor.
-     */
+    /** Lets a release skip the monitor in the normal case, in which there is no queue. */
     private volatile boolean hasQueues;
 
     ReleaseRetryThrottle(TimeSource clock, ShutdownPhaseTracker shutdown) {
@@ -112,7 +85,6 @@ final class ReleaseRetryThrottle {
         this.shutdown = shutdown;
     }
 
-    /** Records that a server has rejected a release, and returns the queue in which the retry must wait. */
     synchronized RetryQueue assignRetryQueueAfterRejection(Object server, String error) {
         RetryQueueKey cause = new RetryQueueKey(server, NUMBERS.matcher(error).replaceAll(""));
         boolean fits = queues.size() < MAX_QUEUES || queues.containsKey(cause);
@@ -133,24 +105,12 @@ final class ReleaseRetryThrottle {
         return hasQueues;
     }
 
-    /**
-     * Returns one of this server's retry queues that sends slowly because the server seems to have a request quota, or
-     * {@code null} if there is none.
-     */
     synchronized @Nullable RetryQueue findRateLimitedQueue(Object server) {
         return queues.values().stream().filter(retryQueue -> retryQueue.state == QueueSendRateMode.RATE_LIMITED
                 && retryQueue.cause.server.equals(server))
                 .findFirst().orElse(null);
     }
 
-    /**
-     * Counts a successful release by a lock holder on this server, which lets the library retry rejected releases
-     * sooner.
-     *
-     * <p>A server that is over its request quota rejects releases. This process queues them, in one queue for each
-     * error text, and retries them slowly. A busy application could fill the queues faster than they empty. So each
-     * queue sends one extra retry for every two releases that succeed without being queued.
-     */
     void creditQueuesForUnthrottledRelease(Object server) {
         if (hasQueues) {
             synchronized (this) {
@@ -160,17 +120,13 @@ final class ReleaseRetryThrottle {
         }
     }
 
-    /** The queue of the releases that one server has rejected with the same error. */
     final class RetryQueue {
 
         private final RetryQueueKey cause;
         private final Map<Priority, Queue<ThrottledRelease>> waitingByPriority = new EnumMap<>(Priority.class);
         private QueueSendRateMode state = QueueSendRateMode.REJECTING;
         private Duration pause = PAUSE_AFTER_REJECTION;
-        /**
-         * Whether the next release that joins this queue may be sent at once. It is set when the rate limit allows a
-         * release to be sent, but the queue is empty.
-         */
+        /** Whether the next release may be sent at once, because the queue was empty when it could last send one. */
         private boolean hasSpareToken = true;
         private long unthrottledReleases;
         private long lastUsedNanos;
@@ -197,11 +153,9 @@ final class ReleaseRetryThrottle {
                     state = QueueSendRateMode.OPEN;
                     waitingByPriority.values().forEach(queue -> queue.forEach(this::dispatchOnTimer));
                     waitingByPriority.clear();
-                // A queued release has succeeded. Normally the next one waits, to leave part of the server's request
-                // quota for new lock calls. Send it at once in two cases:
-                // - This release found its key still locked, and freed it. Each such release needs an earlier
-                //   successful acquisition, so the quota already limits how often this case occurs.
-                // - The ReactiveRedisLocks is closed, so there are no new lock calls to leave quota for.
+                // Normally the next release waits, to leave part of the quota for new calls. It goes at once if this
+                // one has freed a key, because each such release follows an acquisition, which the quota already
+                // limits. It also goes at once when the locks are closed, because there are no new calls.
                 } else if (freedKey || shutdown.isClosed()) {
                     dispatchNextRelease();
                 }
@@ -216,14 +170,6 @@ final class ReleaseRetryThrottle {
             }
         }
 
-        /**
-         * Speeds up the retries in this queue, which holds releases that a server has rejected, for example because of
-         * a quota.
-         *
-         * <p>This method is called whenever that server accepts a lock holder's release that was not queued. Every
-         * second call retries one queued release immediately. With only its slow, timed retries, the queue would keep
-         * growing in a busy application.
-         */
         private void addCreditAndDispatchIfEarned() {
             if (++unthrottledReleases % HOLDER_RELEASES_PER_TOKEN == 0) {
                 dispatchNextRelease();
@@ -261,9 +207,7 @@ final class ReleaseRetryThrottle {
             }
         }
 
-        /**
-         * Permits a release to be sent. The release runs on the timer, so that no command is sent under the monitor.
-         */
+        /** Uses the timer so that no command is sent under the monitor. */
         private void dispatchOnTimer(ThrottledRelease release) {
             lastUsedNanos = clock.nanoTime();
             clock.schedule(() -> release.sendNowOrGiveUp(this), Duration.ZERO);

@@ -24,20 +24,19 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * Sends lock releases to Redis, and retries each until Redis confirms that it ran, or until the key has expired. A
- * retry is harmless, because a release affects the key only while the key still has this holder's value. A release
- * cannot be cancelled, and the library's shutdown waits for it. With an option such as {@code holdAtLeast}, the release
- * sets the key's expiry instead of deleting the key.
+ * Sends releases, and retries each until Redis confirms that it ran, the key has expired, or closing has finished. A
+ * retry is harmless, because a release affects the key only while it has this owner value. A release cannot be
+ * cancelled, and closing waits for it. With an option such as {@code holdAtLeast}, it sets the key's expiry instead of
+ * deleting the key.
  *
  * <p>The holder waits at most one command timeout. It then gets the outcome {@code UNANSWERED}, and the retries go on
- * in the background. If Redis rejects a release with an error, the {@link ReleaseRetryThrottle} slows down the retries.
+ * in the background. If Redis rejects a release, the {@link ReleaseRetryThrottle} slows down the retries.
  *
  * <p>Even a confirmed release may have to be sent again:
  * <ul>
- *   <li>An acquire command that was delayed, for example on the old socket after a reconnect, can run after the release
- *       and take the key again. If that is possible, this class repeats the release a little later.
- *   <li>A failover can undo the release. Releases are normally recorded, so that {@link FailoverReleaseReplay} can
- *       repeat them.
+ *   <li>A delayed attempt, for example on the old socket after a reconnect, can run after the release and take the key
+ *       again. If that is possible, a <i>precautionary repeat</i> follows a little later, and its outcome is ignored.
+ *   <li>A failover can undo the release, so it is passed to {@link FailoverReleaseReplay}.
  * </ul>
  */
 public final class ReleaseSender {
@@ -45,28 +44,15 @@ public final class ReleaseSender {
     /** What is known about the key after a release. */
     public enum Outcome {
 
-        /**
-         * The release succeeded: the key still had our owner value. The server deleted the key, or set its expiry if it
-         * must stay a while longer, as for {@code holdAtLeast}.
-         */
+        /** The key still had our owner value, and the server has deleted it or set its expiry. */
         DELETED(null),
-        /**
-         * The key was already gone, so the lock had been lost before the release.
-         *
-         * <p>A release can be sent more than once, for example after a reconnect. If an earlier send may have deleted
-         * the key, the outcome is {@link #UNCONFIRMED} instead.
-         */
+        /** The key was already gone. */
         ABSENT(LockLoss.DELETED),
-        /**
-         * The key belonged to another holder, so the lock had been lost before the release.
-         *
-         * <p>If an earlier send of this release may have run, the outcome is {@link #UNCONFIRMED} instead. That send
-         * may have freed the key normally, and the other holder may have acquired it only afterward.
-         */
+        /** The key belonged to another holder. */
         OTHER(LockLoss.TAKEN_OVER),
         /**
-         * The key was gone or had another owner, but the library cannot tell whether the lock had been lost. Normally
-         * the cause is that the release was sent more than once. An earlier send may then have freed the key properly.
+         * The key was gone or had another owner, but that proves no loss. Normally the release was sent more than once,
+         * and an earlier copy may have freed the key.
          */
         UNCONFIRMED(null),
         /** Redis did not confirm the release in time. */
@@ -78,11 +64,7 @@ public final class ReleaseSender {
             this.loss = loss;
         }
 
-        /**
-         * Returns how the lock was lost before its release (deleted or taken over), or {@code null} if this outcome
-         * proves no loss. The result is valid only before the lease's deadline, because afterward the key may simply
-         * have expired.
-         */
+        /** The result is valid only before the lease's deadline, because afterward the key may simply have expired. */
         @Nullable LockLoss provenLoss() {
             return loss;
         }
@@ -95,30 +77,18 @@ public final class ReleaseSender {
         }
     }
 
-    /** Why a release is sent. */
     private enum Reason {
 
-        /** A holder releases its lock, and waits for the outcome. */
         HOLDER,
         /**
-         * The key may be set in Redis although no caller holds the lock, so it is released in the background. For
-         * example, an acquisition has timed out but may have run, or an extension has succeeded after the lock was
-         * reported as lost.
+         * The key may be set although no caller holds the lock. For example, an attempt has timed out but may have run,
+         * or an extension has succeeded after the loss.
          */
         CLEAN_UP,
-        /**
-         * Redis has already confirmed the release, but it is sent again as a precaution. An acquire command that was
-         * sent before a reconnect may have been delayed on the old socket. If it ran after the release, it has taken
-         * the key again.
-         */
         PRECAUTIONARY_REPEAT
     }
 
-    /**
-     * How long to wait before repeating, as a precaution, a release that Redis has already answered. After a reconnect,
-     * an acquire command may still be unread on the previous socket. It could run after the release and take the key
-     * again. A short wait is enough, because a server soon reads such leftover commands, unless it is paused.
-     */
+    /** A short wait is enough, because a server soon reads what is left on an old socket, unless it is paused. */
     private static final Duration PRECAUTIONARY_REPEAT_DELAY = Duration.ofMillis(500);
 
     private static final LockOptions RETRY_BACKOFF_OPTIONS = LockOptions.defaults()
@@ -131,12 +101,8 @@ public final class ReleaseSender {
     private final TimeSource clock;
     private final ShutdownPhaseTracker shutdown;
     private final CallbackThreadChooser signals;
-    /** Notifies the local waiters that Redis has replied to a release. Its argument is the key with its prefix. */
+    /** This callback and the next take the key on the wire, and notify the local waiters. */
     private final Consumer<String> onReply;
-    /**
-     * Called with the key, including its prefix, when a failed release is no longer retried. It notifies the key's
-     * waiters in this process.
-     */
     private final Consumer<String> onGivenUp;
     private final FailoverReleaseReplay replay;
     private final ReleaseRetryThrottle throttle;
@@ -162,13 +128,10 @@ public final class ReleaseSender {
     }
 
     /**
-     * Prepares the release of a lock by its holder, as opposed to a cleanup in the background. Nothing is sent until
-     * {@link RetryingRelease#sendOrEnqueue} is called. If Redis has not replied after one command timeout, the outcome
-     * is reported as {@code UNANSWERED}, but the retries continue.
+     * Nothing is sent until {@link RetryingRelease#sendOrEnqueue} is called.
      *
      * @param keyLife the longest time for which the key can still exist; the retries end after it
      * @param leaveFor if positive, the release makes the key expire this long from now, instead of deleting it
-     * @param context the Reactor context for the release's commands
      * @param onOutcome receives the outcome, exactly once
      */
     RetryingRelease newHolderRelease(OwnedKey owned, Duration keyLife, Duration leaveFor, ContextView context,
@@ -176,10 +139,6 @@ public final class ReleaseSender {
         return new RetryingRelease(Reason.HOLDER, owned, keyLife, leaveFor, context, onOutcome);
     }
 
-    /**
-     * Starts a release that no caller waits for. If the release has to be given up, the failure is logged and reported
-     * to the listeners.
-     */
     void releaseInBackground(OwnedKey owned, Duration keyLife, ContextView context) {
         unfinishedBackgroundReleases.incrementAndGet();
         new RetryingRelease(Reason.CLEAN_UP, owned, keyLife, Duration.ZERO, context, outcome -> {
@@ -196,8 +155,7 @@ public final class ReleaseSender {
 
     private void logGivenUp(String key) {
         if (shutdown.isTerminated()) {
-            // The library has shut down. It reports all unfinished background releases in a single warning, so log this
-            // one only at debug level.
+            // Closing reports all unfinished background releases in a single warning.
             LOG.debug("Closing leaves the lock {} to its expiry", WireText.shown(key));
         } else {
             unfinishedBackgroundReleases.decrementAndGet();
@@ -214,10 +172,6 @@ public final class ReleaseSender {
         }
     }
 
-    /**
-     * The release of one key. It is retried until Redis confirms that it ran, the key has expired, or the
-     * {@code ReactiveRedisLocks} has finished closing.
-     */
     final class RetryingRelease extends ShutdownPhaseTracker.PendingOperation
             implements CoreSubscriber<Answer<OwnedReply>>, ReleaseRetryThrottle.ThrottledRelease {
 
@@ -238,11 +192,7 @@ public final class ReleaseSender {
         private volatile boolean copyInFlight;
         private long retries;
         private boolean earlierCopyMayHaveRun;
-        /**
-         * The queue in which the next retry of this release must wait, because Redis rejected the last try with an
-         * error reply. The queue limits the rate of retries. The field is {@code null} if the last try got no error
-         * reply.
-         */
+        /** The queue in which the next retry must wait, or {@code null} if the last try was not rejected. */
         private @Nullable RetryQueue retryQueue;
 
         private RetryingRelease(Reason reason, OwnedKey owned, Duration maxKeyLifetime, Duration keyRetention,
@@ -260,8 +210,7 @@ public final class ReleaseSender {
             if (ended != 0) {
                 return;
             }
-            // This release was sent before, and that command is still unanswered. Sending it again now would only queue
-            // a second command behind the first.
+            // Another copy would only queue up behind the unanswered one.
             if (copyInFlight) {
                 scheduleRetryOrGiveUp();
                 return;
@@ -269,9 +218,7 @@ public final class ReleaseSender {
             RetryQueue rateLimitedQueue = reason == Reason.PRECAUTIONARY_REPEAT
                     ? throttle.findRateLimitedQueue(store.serverOf(owned.key())) : null;
             if (rateLimitedQueue != null) {
-                // Redis has already confirmed this release, and it is sent again only as a precaution. The server is
-                // rate-limiting commands, so the repeat may be queued for seconds. Mark it as done now, so that the
-                // library's shutdown does not wait for it.
+                // The repeat may be queued for seconds. It is only a precaution, so closing need not wait for it.
                 markDone();
             }
             RetryQueue queue = retryQueue == null ? rateLimitedQueue : retryQueue;
@@ -308,8 +255,7 @@ public final class ReleaseSender {
             // reconnected.
             if (unreachable != null) {
                 if (reason == Reason.HOLDER) {
-                    // Do not keep the holder waiting: report now that Redis has not answered. Retries go on in the
-                    // background.
+                    // Do not keep the holder waiting.
                     reportOutcomeOnce(Outcome.UNANSWERED);
                 }
                 onError(unreachable);
@@ -392,9 +338,8 @@ public final class ReleaseSender {
         }
 
         /**
-         * Starts a timer that reports {@code UNANSWERED} to the holder if Redis has not confirmed the release within
-         * one command timeout of its start. The timer is started only when the first try has failed, because until then
-         * that try's own timeout limits the holder's wait.
+         * Needed only once the first try has failed, because until then that try's own timeout limits the holder's
+         * wait.
          */
         private void scheduleOutcomeTimeout() {
             if (reason == Reason.HOLDER) {
@@ -407,11 +352,6 @@ public final class ReleaseSender {
             }
         }
 
-        /**
-         * Schedules a second release, in case an acquire command that was delayed on an old socket runs after the first
-         * release and takes the key again. The outcome of the second release is ignored, because the first has already
-         * had a reply.
-         */
         private void schedulePrecautionaryRepeat() {
             RetryingRelease again = new RetryingRelease(Reason.PRECAUTIONARY_REPEAT, owned.withoutCopy(),
                     owned.options().expiry(), keyRetention.minus(elapsed()), context, outcome -> { });

@@ -25,27 +25,22 @@ public record ReplicaWait(LockStore store, CallbackThreadChooser signals, OwnedK
     private static final String CONNECTION_LOST_MESSAGE =
             "the connection to the primary was lost while waiting for replicas";
 
-    /** Starts counting down {@code timeout}, the time that the replicas have to acknowledge the write. */
     ReplicaWait(LockStore store, CallbackThreadChooser signals, OwnedKey ownedKey, Duration timeout) {
         this(store, signals, ownedKey, signals.time().startCountdown(timeout));
     }
 
     /**
      * Emits {@code DONE} once the replicas have the write. Fails if they do not acknowledge it in time, or if the
-     * connection to the primary is lost during the wait.
+     * connection to the primary is lost.
      */
     public Mono<OwnedReply> awaitOrFailOnReconnect(Answer<?> answer) {
         return awaitReplicas(answer, () -> Mono.error(StoreFailure.outcomeUnknown(CONNECTION_LOST_MESSAGE, null)));
     }
 
     /**
-     * Emits {@code DONE} once the replicas have acknowledged a write to the lock's key. Keeps waiting if the connection
-     * to the primary is lost.
-     *
-     * <p>A reconnect may lead to a new primary that has missed the write. So after a reconnect, this method writes
-     * again: it extends the key's lifetime to what is left of {@code expiry}. It then waits for the replicas to
-     * acknowledge that new write. Emits {@code ABSENT} if the new primary lacks the key, and {@code OTHER} if the key
-     * has another owner there.
+     * Emits {@code DONE} once the replicas have the write. A reconnect may lead to a new primary that has missed it, so
+     * this method then prolongs the key to what is left of {@code expiry}, and waits for that write instead. Emits
+     * {@code ABSENT} if the new primary lacks the key, and {@code OTHER} if it has another owner there.
      */
     public Mono<OwnedReply> awaitAcrossReconnects(Answer<?> answer, Duration expiry, @Nullable Fencing fencing) {
         Supplier<Duration> expiryLeft = signals.time().startCountdown(expiry);
@@ -73,10 +68,8 @@ public record ReplicaWait(LockStore store, CallbackThreadChooser signals, OwnedK
         }
         Duration positive = Collections.max(List.of(expiry, MIN_EXPIRY));
         return store.prolong(ownedKey.key(), ownedKey.value(), positive, fencing, timeout)
-                // The caller's command to acquire or extend the lock has already run on the primary. If this follow-up
-                // command fails, the caller gets its error. An error that says "the command did not run" would make the
-                // caller believe that the lock is unchanged in Redis. So turn every StoreFailure into "outcome
-                // unknown".
+                // The acquisition or extension has already run, so its caller must not get an error that says that the
+                // command had no effect.
                 .onErrorMap(StoreFailure.class, failure ->
                         StoreFailure.outcomeUnknown(CONNECTION_LOST_MESSAGE + ": " + failure.getMessage(),
                                 failure.getCause())

@@ -34,34 +34,27 @@ import reactor.core.publisher.Sinks;
 import reactor.util.context.Context;
 
 /**
- * Combines the commands for the key of a read lock or semaphore into one script call. Such a key stores the leases (the
- * expiry times) of all its holders, so each write to it is expensive.
+ * Combines the commands for a shared key into one script call, because each write to such a key is expensive.
  *
- * <p>A batch holds releases, automatic lease renewals, and at most one attempt to acquire the key. The script applies
- * that attempt last. A batch never waits for the reply to an earlier batch. Its contents decide when it is sent:
+ * <p>A batch holds releases, renewals, and at most one attempt, which the script applies last. A batch never waits for
+ * the reply to an earlier batch. Its contents decide when it is sent:
  * <ul>
- *   <li>A batch with a release or an attempt is sent when the event loop finishes its current iteration. If the event
- *       loop is blocked, a timer sends the batch after 1% of the command timeout.
+ *   <li>A batch with a release or an attempt is <i>urgent</i>, and is sent when the event loop finishes its current
+ *       iteration. If the event loop is blocked, a timer sends the batch after 1% of the command timeout.
  *   <li>A batch with only renewals waits for 1% of their timeout. The renewals of a key fall due together, but a timer
- *       thread submits them one by one. Without the wait, the first would be sent before the others could join it.
+ *       thread submits them one by one, so the first would otherwise be sent alone.
  *   <li>Any batch is sent early if the next command for its key cannot join it, for example because the batch is full.
  * </ul>
  *
- * <p>Attempts with a fencing token, the application's calls of {@code extend}, and all Redlock commands are never
- * batched.
+ * <p>Fenced attempts, the application's calls of {@code extend}, and all Redlock commands are never batched.
  *
- * <p>Some renewals are not batched either. Two options keep a lock taken beyond its release: {@code holdAtLeast} until
- * a minimum time has passed, and {@code holdAfter} for a fixed time after the release. The release then sets the
- * lease's expiry instead of deleting the lease. A pending renewal that ran afterward would extend that expiry, and keep
- * the lock taken for too long. So the release must cancel the renewal, but the {@link LockStore} cannot cancel one
- * command of a batch. Renewals are therefore sent on their own as long as a release would keep the lease. A release
- * also keeps the lease after {@code revoke}, while the holder's work may still be running.
+ * <p>Nor is a renewal batched while a release would only set the lease's expiry: for {@code holdAtLeast} or
+ * {@code holdAfter}, or after a revocation. A renewal that ran after that release would keep the lock taken for too
+ * long. So the release must cancel it, but the {@link LockStore} cannot cancel one command of a batch.
  */
 final class SharedKeyCommandBatcher {
 
-    /**
-     * The maximum number of releases and extensions in a batch. It bounds the time for which one script blocks Redis.
-     */
+    /** Bounds the time for which one script blocks Redis. */
     private static final int MAX_COMMANDS_PER_BATCH = 128;
     private static final int LINGER_TIMEOUT_DIVISOR = 100;
 
@@ -84,11 +77,11 @@ final class SharedKeyCommandBatcher {
     }
 
     /**
-     * Returns a {@code Mono} that tries once to acquire the key. The caller must subscribe to it at once.
+     * The caller must subscribe at once.
      *
-     * <p>If this process has releases of the key that still wait in a batch, Redis runs them before this attempt. The
-     * attempt can overtake only a release that another thread is sending at the same moment, and may then find the key
-     * busy. That does no harm, because the reply to that release triggers a new attempt.
+     * <p>Redis runs the key's releases that still wait in a batch before this attempt. The attempt can overtake only a
+     * release that another thread is sending at the same moment, and may then find the key busy. That does no harm,
+     * because the reply to that release triggers a new attempt.
      */
     Mono<Answer<AcquireReply>> acquire(LockKey key, List<OwnerToken> tokens, Duration expiry,
             @Nullable Fencing fencing, Duration timeout) {
@@ -109,7 +102,6 @@ final class SharedKeyCommandBatcher {
                 : store.acquire(key, tokens.get(0), expiry, fencing, timeout);
     }
 
-    /** Releases the owner's lease at once or, if {@code leaveFor} is positive, sets it to expire after that time. */
     Mono<Answer<OwnedReply>> releaseOrExpireAfter(LockKey key, String value, Duration leaveFor, Duration timeout) {
         return leaveFor.toMillis() > 0 ? extend(key, value, leaveFor, timeout) : release(key, value, timeout);
     }
@@ -126,10 +118,6 @@ final class SharedKeyCommandBatcher {
                 () -> store.extend(key, value, expiry, timeout));
     }
 
-    /**
-     * Renews a lease as {@link LockStore#prolong} does. For a read lock or a semaphore permit, the command may wait
-     * briefly, so that it can be sent in one batch with other renewals for the same key.
-     */
     Mono<Answer<OwnedReply>> renew(LockKey key, String value, Duration expiry, @Nullable Fencing fencing,
             Duration timeout) {
         Supplier<Mono<Answer<OwnedReply>>> unbatched = () -> store.prolong(key, value, expiry, fencing, timeout);
@@ -163,13 +151,10 @@ final class SharedKeyCommandBatcher {
     }
 
     /**
-     * A command that waits in a batch, together with the sink for its reply.
+     * A command that waits in a batch.
      *
-     * @param request what the command does: it tries to acquire a read lock or permit, releases one, or changes the
-     *     expiry of one
      * @param unbatched the ordinary command, which is sent instead if the batch has no other command
-     * @param subscription disposed when the caller cancels, which keeps the command from being sent if it is still
-     *     waiting
+     * @param subscription disposed when the caller cancels, which keeps a waiting command from being sent
      */
     private record BatchedCommand<T>(LockKey key, SharedKeyBatch request, Duration timeout,
             Supplier<Mono<Answer<T>>> unbatched, Context context, Sinks.One<Answer<T>> outcome,
@@ -185,10 +170,7 @@ final class SharedKeyCommandBatcher {
                     failure -> runInOwnTrace(() -> outcome.tryEmitError(failure))));
         }
 
-        /**
-         * Runs the step in the tracing context of this command's caller. Otherwise the step would run in the trace of
-         * whichever call sent the batch, because the reply arrives in that trace.
-         */
+        /** The reply arrives in the trace of whichever call sent the batch. */
         void runInOwnTrace(Runnable step) {
             Steps.run(CallerTracingContext.bindToCallerTrace(context, step));
         }
@@ -211,21 +193,15 @@ final class SharedKeyCommandBatcher {
         }
     }
 
-    /**
-     * The commands for one key that will be sent together. The batch is also a timer, which sends the commands after a
-     * short delay if nothing else has sent them.
-     */
+    /** The batch's monitor guards its flags, and its contents until it is sent. After that it accepts no commands. */
     private final class Batch extends Deadline {
 
         private final LockKey key;
         private final Duration timeout;
-        /** The releases and extensions in the batch. Guarded by the batch's monitor until the batch is sent. */
+        /** The releases and extensions. The attempt is appended when the batch is sent. */
         private final List<BatchedCommand<?>> commands = new ArrayList<>();
-        /** The batch's only acquisition, if it has one. Guarded by the batch's monitor until the batch is sent. */
         private @Nullable BatchedCommand<?> acquisition;
-        /** Whether the event loop has been told to send the batch. Guarded by the batch's monitor. */
         private boolean flushScheduled;
-        /** Whether the batch has been sent, after which it accepts no commands. Guarded by the batch's monitor. */
         private boolean sent;
 
         Batch(LockKey key, Duration timeout) {
@@ -233,12 +209,7 @@ final class SharedKeyCommandBatcher {
             this.timeout = timeout;
         }
 
-        /**
-         * Adds a command to the batch. If the command does not fit, sends the batch without it and returns false.
-         *
-         * @param urgent true to send the batch when the event loop finishes its current iteration. False lets the batch
-         *     wait a little longer to collect more commands.
-         */
+        /** If the command does not fit, sends the batch without it and returns false. */
         boolean tryAdd(BatchedCommand<?> command, boolean urgent) {
             boolean fits;
             boolean first;
@@ -290,17 +261,11 @@ final class SharedKeyCommandBatcher {
             }
         }
 
-        /**
-         * Sends all commands of the batch in one script call, and passes each command its part of the reply.
-         *
-         * @param last the batch's last command. The script call is traced as part of this command.
-         */
+        /** The script call is traced as part of the last command. */
         private void sendAsOneScript(BatchedCommand<?> last) {
             List<ReleaseOrExtension> changes = new ArrayList<>();
             commands.forEach(command -> changes.addAll(command.request.changes()));
-            // Take the script's arguments for acquiring the key from the last command. If the batch contains an
-            // acquisition, send() has put it last. Otherwise the last command is a release or an extension. Its list of
-            // tokens is empty, so the script acquires nothing.
+            // An attempt is always last. Any other command has no tokens, so the script then acquires nothing.
             SharedKeyBatch batch = new SharedKeyBatch(changes, last.request.tokens(), last.request.expiry());
             Mono.defer(() -> Objects.requireNonNull(store.batches()).runBatch(last.key, batch, timeout))
                     .contextWrite(last.context)

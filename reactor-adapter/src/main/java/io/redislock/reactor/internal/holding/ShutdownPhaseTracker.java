@@ -12,15 +12,14 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 /**
- * Tracks the phase of closing that a {@code ReactiveRedisLocks} is in, and counts the operations that each phase waits
- * for. The phases are:
+ * Tracks the phase of closing, and counts the operations that each phase waits for:
  * <ol>
- * <li><i>Open.</i> Calls are accepted.
- * <li><i>Draining.</i> Only work that already runs under a lock may acquire further locks. The phase ends when all
- *     locks are released, or at the drain timeout. It does not wait for the lock of an elected leader
- *     ({@code whileLeader}), because a leader's work does not end by itself.
- * <li><i>Closed.</i> All new calls fail. The phase ends when no operation is under way, or at the close timeout.
- * <li><i>Terminated.</i> Nothing is waited for or retried any longer.
+ *   <li><i>Open.</i> Calls are accepted.
+ *   <li><i>Draining.</i> Only <i>nested</i> calls, from work that already runs under a lock, may acquire locks. The
+ *       phase ends when all locks are released, or at the drain timeout. It does not wait for a leader's lock, because
+ *       a leader's work does not end by itself.
+ *   <li><i>Closed.</i> All new calls fail. The phase ends when no operation is under way, or at the close timeout.
+ *   <li><i>Terminated.</i> Nothing is waited for or retried any longer.
  * </ol>
  */
 public final class ShutdownPhaseTracker {
@@ -37,23 +36,17 @@ public final class ShutdownPhaseTracker {
         this.time = time;
     }
 
-    /** Makes closing wait until the returned operation is marked as done, or until the close timeout has passed. */
     public PendingOperation delayClose() {
         return new PendingOperation(this);
     }
 
-    /**
-     * Makes the drain (the first phase of closing, in which running work may finish) wait until the returned operation
-     * is marked as done, or until the drain timeout has passed.
-     */
     PendingOperation delayDrain() {
         return new PendingOperation(drainBlockers);
     }
 
     /**
-     * Runs a cleanup for a command that failed but may have run, such as a release after an acquire command has timed
-     * out. The cleanup is delayed until it can no longer overtake that command. The library's shutdown waits for the
-     * cleanup to run. If the command is known to have had no effect, the cleanup is skipped.
+     * Runs a cleanup, such as the release after a timed-out attempt, once it can no longer overtake the failed command.
+     * Closing waits for it. If the command is known to have had no effect, the cleanup is skipped.
      */
     public void cleanUpWhenFailedCommandSettles(StoreFailure failure, Runnable action) {
         Runnable done = failure.outcomeUnknown() ? delayClose()::markDone : () -> { };
@@ -63,57 +56,35 @@ public final class ShutdownPhaseTracker {
         });
     }
 
-    /**
-     * Returns whether an acquisition must fail because the {@code ReactiveRedisLocks} is closing. In the first phase of
-     * closing (the drain), running work may finish, so work that runs under a lock may still acquire further locks. All
-     * other acquisitions fail. After that phase, every acquisition fails.
-     *
-     * @param nested whether the acquisition comes from work that is already running under a lock
-     */
     public boolean mustRejectAcquisition(boolean nested) {
         return closed || draining && !nested;
     }
 
     /**
-     * Delays the error of a lock call that an elected leader ({@code whileLeader}) makes during shutdown. The returned
-     * {@code Mono} fails with {@code error} when the leadership ends or the shutdown finishes, whichever comes first.
-     *
-     * <p>An immediate error would fail the leader's whole pipeline. Reactor would then cancel the leader's other
-     * running tasks, which could still have finished. Completing empty is no alternative, because the caller would take
-     * that for success.
-     *
-     * @param term signals the end of the leadership
+     * Delays the error of a call that a leader makes during closing, until its term ends or closing finishes. An
+     * immediate error would fail the leader's whole pipeline, and so cancel its other tasks, which could still have
+     * finished. Completing empty is no alternative, because the caller would take that for success.
      */
     public <T> Mono<T> failAfterLeaderTerm(WorkScope term, Throwable error) {
-        // The leader may have been elected through a second ReactiveRedisLocks, which stays open. The leadership may
-        // then never end, so also emit the error when this shutdown finishes.
+        // The term may never end if the leader was elected through other locks, which stay open.
         return new MonoLosslessPublishOn<>(term.whenLockEnded().or(termination.asMono()),
                 time.applicationCodeExecutor())
                 .then(Mono.error(error));
     }
 
-    /**
-     * Returns whether closing has reached the phase in which all new calls fail, even those from work that is already
-     * running under a lock.
-     */
     public boolean isClosed() {
         return closed;
     }
 
-    /** Returns whether closing has finished, because all operations have ended or the close timeout has passed. */
     boolean isTerminated() {
         return terminated;
     }
 
     /**
-     * Returns a {@code Mono} that shuts down in two phases, and then completes. It must be subscribed to only once.
+     * The result must be subscribed to only once.
      *
-     * <p>In the first phase, the drain, new acquisitions fail, but code that already runs under a lock may finish and
-     * take further locks. A drain timeout of zero skips this phase. In the second phase, all new calls fail, and the
-     * shutdown waits for operations that are under way, such as releases.
-     *
-     * @param onPhaseStart called at the start of each phase, to end the calls and leases that the phase no longer
-     *     allows
+     * @param onPhaseStart called at the start of the drain, if there is one, and of the closed phase, to end the calls
+     *     and leases that the phase no longer allows
      */
     public Mono<Void> drainAndClose(Duration drainTimeout, Duration closeTimeout, Runnable onPhaseStart) {
         Mono<Void> drained = drainTimeout.isZero() ? Mono.empty() : Mono.defer(() -> {
@@ -132,11 +103,8 @@ public final class ShutdownPhaseTracker {
     }
 
     /**
-     * An operation that the shutdown of a {@code ReactiveRedisLocks} waits for. The operation lasts from the creation
-     * of this object until {@link #markDone} is called.
-     *
-     * <p>Objects that are created for every lock extend this class. Keeping a separate {@code PendingOperation} in a
-     * field would cost one more allocation per lock.
+     * An operation that closing waits for, from its creation until {@link #markDone}. Objects that are created for
+     * every lock extend this class, which saves an allocation.
      */
     @SuppressWarnings("this-escape")
     public static class PendingOperation {
@@ -152,14 +120,13 @@ public final class ShutdownPhaseTracker {
 
         private PendingOperation(PendingCounter count) {
             count.pending.incrementAndGet();
-            // The compiler's "this-escape" warning about this line is suppressed. The field updater only writes a
-            // field, so no other code sees the half-constructed object.
+            // This escape is harmless: the updater only writes a field, so no other code sees the unfinished object.
             COUNTED_IN.lazySet(this, count);
         }
 
         /**
-         * Marks this operation as done, so that the shutdown no longer waits for it. If the shutdown was waiting for
-         * nothing else, its next step runs on the current thread. Calling this method again does nothing.
+         * If closing was waiting for nothing else, its next step runs on the current thread. A second call does
+         * nothing.
          */
         public final void markDone() {
             PendingCounter count = COUNTED_IN.getAndSet(this, null);
@@ -175,10 +142,7 @@ public final class ShutdownPhaseTracker {
 
     private final class PendingCounter {
 
-        /**
-         * The number of pending operations, plus one until {@link #awaitZero} is called. The extra one keeps the count
-         * from reaching zero before closing has begun to wait.
-         */
+        /** Counts one extra until {@link #awaitZero}, so that it cannot reach zero before closing has begun to wait. */
         private final AtomicInteger pending = new AtomicInteger(1);
         private final Sinks.Empty<Void> reachedZero = Sinks.empty();
 
@@ -190,8 +154,7 @@ public final class ShutdownPhaseTracker {
 
         Mono<Void> awaitZero(Duration timeout) {
             decrement();
-            // firstWithSignal can drop a value when its sources race. That is harmless here, because both Monos are
-            // empty.
+            // firstWithSignal can drop a value when its sources race, but both of these are empty.
             return Mono.firstWithSignal(reachedZero.asMono(), time.delay(timeout).then());
         }
     }

@@ -5,12 +5,8 @@ import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.time.Duration;
 
 /**
- * Logs one warning if the shutdown of a {@code ReactiveRedisLocks} cancels work that has the option
- * {@code finishOnCancel}.
- *
- * <p>Users expect such work to finish. But a shutdown cancels all work that is still running after
- * {@code drainTimeout}, which is zero by default. Without the warning, users would not notice that their work was cut
- * short.
+ * Logs one warning if closing cancels work that has the option {@code finishOnCancel}. Users expect such work to
+ * finish, but closing cancels all work after {@code drainTimeout}, which is zero by default.
  */
 public final class WorkCancelledByCloseWarning {
 
@@ -19,10 +15,7 @@ public final class WorkCancelledByCloseWarning {
     private int lockCount;
     private String lastKey = "";
 
-    /**
-     * Includes the lease in the warning of {@link #logIfAnyCounted} if its work has the option {@code finishOnCancel}.
-     * Called for each held lease just before a shutdown cancels the remaining work.
-     */
+    /** Called for each held lease just before closing cancels the remaining work. */
     public void countIfFinishOnCancel(HeldLease lease) {
         if (lease.holders().hasFinishOnCancelWork()) {
             lockCount++;
