@@ -10,16 +10,16 @@ import reactor.core.publisher.Mono;
 /**
  * Chooses between two timeouts for each attempt to connect to a server. Both adapt to the measured latency.
  * <ul>
- * <li>One attempt at a time gets the long timeout, so that even a distant server can be reached. This timeout doubles
- *     each time it expires, up to the timeout in the user's URI.
- * <li>Attempts that start meanwhile get the short timeout, so that a frozen server does not delay a failover.
+ * <li>One attempt at a time gets the extended timeout, so that even a distant server can be reached. This timeout
+ *     doubles each time it expires, up to the timeout in the user's URI.
+ * <li>Attempts that start meanwhile get the usual, shorter one, so that a frozen server does not delay a failover.
  * </ul>
  */
 final class AdaptiveConnectTimeout {
 
     private static final Duration MIN_TIMEOUT = Duration.ofSeconds(2);
     private static final int EXTENSION_FACTOR = 4;
-    /** The estimated number of round trips in opening a connection, for TCP, TLS, HELLO, SELECT and CLIENT SETINFO. */
+    /** An estimate for TCP, TLS, HELLO, SELECT and CLIENT SETINFO. */
     private static final int HANDSHAKE_ROUND_TRIPS = 6;
 
     private final Duration maxTimeout;
@@ -36,11 +36,7 @@ final class AdaptiveConnectTimeout {
         return maxTimeout;
     }
 
-    /**
-     * Runs an attempt to connect, and passes it the timeout that it must enforce. One attempt at a time gets an
-     * extended timeout, so that even a distant server can be reached. Attempts that start meanwhile get the usual,
-     * shorter one.
-     */
+    /** The attempt must itself enforce the timeout that it is given. */
     <T> Mono<T> runAttemptWithChosenTimeout(Function<Duration, Mono<T>> attempt) {
         return Mono.defer(() -> {
             if (!extendedInUse.compareAndSet(false, true)) {
@@ -53,9 +49,8 @@ final class AdaptiveConnectTimeout {
     }
 
     /**
-     * Adapts the timeouts to the latency of a successful attempt. There are two estimates of the time needed to
-     * connect: the duration of the handshake, and a multiple of one command's round trip. The lower one is used,
-     * because a distant server raises both, while a brief pause of the server raises only one.
+     * The lower of two estimates is used, because a distant server raises both, while a brief pause of the server
+     * raises only one.
      */
     void adaptToLatency(Duration handshake, Duration roundTrip) {
         Duration needed = Collections.min(List.of(handshake, roundTrip.multipliedBy(HANDSHAKE_ROUND_TRIPS)));

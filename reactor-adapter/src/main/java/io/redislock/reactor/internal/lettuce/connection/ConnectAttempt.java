@@ -42,25 +42,17 @@ public final class ConnectAttempt<T> {
     private static final Duration TICK_PERIOD = Duration.ofMillis(50);
     private static final int MAX_EXTRA_ROUNDS = 4;
     private static final String SHUT_DOWN_MESSAGE = "the client was shut down";
-    /**
-     * The time that is allowed on top of Lettuce's timeouts, for the steps that they do not cover: loading classes,
-     * resolving names and fetching credentials.
-     */
+    /** Allows for what Lettuce's timeouts do not cover: loading classes, resolving names and fetching credentials. */
     private static final Duration TIMEOUT_MARGIN = Duration.ofMinutes(1);
 
     private final BooleanSupplier clientShutDown;
     private final Duration timeout;
     private final Supplier<? extends CompletionStage<T>> connectCall;
     private final MonoSink<T> sink;
-    /**
-     * Counts the periodic checks that have found a Netty event loop blocked during this attempt to connect. Each such
-     * check opens extra connections, in the hope that one gets a working loop. After {@link #MAX_EXTRA_ROUNDS} such
-     * checks, no more connections are opened. Only the thread that runs the checks uses this field.
-     */
+    /** Counts the ticks that have found a loop blocked. Only the thread that runs the ticks uses this field. */
     private int extraRounds;
-    /** Whether the attempt has succeeded or failed already. Guarded by this object's monitor. */
+    /** This field and the next are guarded by this object's monitor. */
     private boolean settled;
-    /** The threads that are inside Lettuce's connect method. Guarded by this object's monitor. */
     private final Set<Thread> threadsInLettuce = new HashSet<>();
 
     private ConnectAttempt(BooleanSupplier clientShutDown, Duration timeout,
@@ -72,11 +64,9 @@ public final class ConnectAttempt<T> {
     }
 
     /**
-     * Connects by calling {@code connecting}, and emits the result or fails. Do not cancel the returned {@code Mono},
-     * or the connection would stay open.
+     * Do not cancel the returned {@code Mono}, or the connection would stay open.
      *
-     * @param address used only to compute the time limit, which grows with the URI's timeout and its number of
-     *     Sentinels
+     * @param address used only to compute the time limit
      */
     static <T> Mono<T> connect(AbstractRedisClient client, RedisURI address,
             Supplier<? extends CompletionStage<T>> connecting) {
@@ -89,7 +79,6 @@ public final class ConnectAttempt<T> {
         });
     }
 
-    /** Connects as {@link #connect} does, but with a method of Lettuce that blocks until it has connected. */
     public static <T> Mono<T> connectWithBlockingCall(AbstractRedisClient client, RedisURI address,
             Supplier<T> connecting) {
         return connect(client, address, () -> CompletableFuture.completedFuture(connecting.get()));
@@ -102,9 +91,8 @@ public final class ConnectAttempt<T> {
     }
 
     /**
-     * Runs a step that may block, but needs no event loop, on one of the threads that the library keeps for opening
-     * connections. The {@code Mono} is empty if the step returns {@code null}, and fails if the step throws anything,
-     * even an {@code Error}.
+     * Runs a step that may block, but needs no event loop. The result is empty if the step returns {@code null}, and
+     * fails if the step throws anything, even an {@code Error}.
      */
     public static <T> Mono<T> runOnConnectThread(Callable<@Nullable T> step) {
         return Mono.fromCallable(() -> {
@@ -122,12 +110,7 @@ public final class ConnectAttempt<T> {
         scheduleConnectCall();
     }
 
-    /**
-     * Fails this attempt to connect if the client is shut down or the time is up. If an event loop is blocked, starts
-     * extra connections, in the hope that one is assigned to a loop that is not blocked.
-     *
-     * <p>Time is measured in timer ticks, so that a pause of the process does not count against the limit.
-     */
+    /** Time is measured in ticks, so that a pause of the process does not count against the limit. */
     private void failOrStartExtraConnections(long ticks) {
         if (clientShutDown.getAsBoolean()) {
             failUnlessSettled(new RedisConnectionException(SHUT_DOWN_MESSAGE));
@@ -135,10 +118,9 @@ public final class ConnectAttempt<T> {
             failUnlessSettled(new RedisConnectionException("Lettuce has neither connected nor failed within "
                     + timeout));
         } else if (EventLoopWatchdog.isAnyLoopBlocked() && extraRounds++ < MAX_EXTRA_ROUNDS) {
-            // An event loop is blocked, so connect again in the hope of getting a working loop. Netty assigns loops
-            // round robin, and connecting through Sentinel takes two: one for the Sentinel, then one for the primary.
-            // If there are only two loops, a single retry would give the primary the same loop every time. So start two
-            // retries at once. Their steps interleave, so their connections to the primary can get different loops.
+            // Connecting through Sentinel takes two loops: one for the Sentinel, then one for the primary. If there are
+            // only two, a single retry would give the primary the same loop every time. The steps of two retries
+            // interleave, so their connections to the primary can get different loops.
             scheduleConnectCall();
             scheduleConnectCall();
         }
@@ -163,7 +145,7 @@ public final class ConnectAttempt<T> {
 
     private CompletionStage<T> invokeConnectCall() {
         synchronized (this) {
-            // A client that was shut down must not connect, because it would start new event loops and never stop them.
+            // A client that was shut down would start new event loops and never stop them.
             if (settled || clientShutDown.getAsBoolean()) {
                 throw new RedisConnectionException(SHUT_DOWN_MESSAGE);
             }
@@ -178,14 +160,9 @@ public final class ConnectAttempt<T> {
         }
     }
 
-    /**
-     * Emits a newly opened connection, or closes it if this attempt has already ended. An attempt may open several
-     * connections in parallel, and only the first success or failure counts.
-     */
     private void emitOrCloseIfLate(T result) {
-        // A connection has opened, but other threads may still be opening extra connections for this attempt. End the
-        // attempt without interrupting those threads. An interrupted thread would stop waiting for its connection,
-        // which would then never be closed.
+        // Threads that are opening extra connections are not interrupted. They would stop waiting for their
+        // connections, which would then never be closed.
         if (trySettle(false)) {
             sink.success(result);
         } else if (result instanceof StatefulConnection<?, ?> late) {

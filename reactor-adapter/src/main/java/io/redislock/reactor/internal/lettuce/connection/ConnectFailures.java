@@ -17,13 +17,10 @@ import java.util.stream.Stream;
  */
 public final class ConnectFailures {
 
-    /** The maximum depth to which causes and suppressed exceptions are followed, because they may form a cycle. */
+    /** Causes and suppressed exceptions may form a cycle. */
     private static final int MAX_DEPTH = 8;
 
-    /**
-     * Signals that the connection factory is stopped and so has no client to connect with. It may be restarted at any
-     * moment.
-     */
+    /** The connection factory is stopped, but may be restarted at any moment. */
     public static final class NoClientException extends RedisConnectionException {
 
         public NoClientException() {
@@ -35,9 +32,8 @@ public final class ConnectFailures {
     }
 
     /**
-     * Throws if this version of Lettuce lacks a reactive method that the library needs. Without this check, the first
-     * call of that method would throw a {@code LinkageError} inside a Reactor operator. Reactor does not pass such
-     * errors to the subscriber, which would wait for its connection forever.
+     * Without this check, the first call of a missing method would throw a {@code LinkageError} inside an operator.
+     * Reactor does not signal such errors, so the subscriber would wait for its connection forever.
      */
     public static void requireSupportedLettuce() {
         try {
@@ -48,10 +44,7 @@ public final class ConnectFailures {
         }
     }
 
-    /**
-     * Wraps an {@code Error}, or a failure that was caused by a linkage error, in an ordinary exception. Reactor throws
-     * linkage and VM errors instead of signalling them, so the subscriber would wait forever.
-     */
+    /** Reactor throws linkage and VM errors instead of signalling them, so the subscriber would wait forever. */
     static Exception toNonFatalException(Throwable failure) {
         Throwable linkage = withCausesAndSuppressed(failure, MAX_DEPTH).filter(LinkageError.class::isInstance)
                 .findFirst().orElse(null);
@@ -62,7 +55,6 @@ public final class ConnectFailures {
         return failure instanceof Exception plain ? plain : new IllegalStateException("Connecting has failed", failure);
     }
 
-    /** Combines several failures into one exception, whose message gives the reason for each. */
     static RedisConnectionException combine(List<Throwable> failures) {
         RedisConnectionException all = new RedisConnectionException(
                 failures.stream().map(ConnectFailures::describe).distinct().collect(Collectors.joining("; ")));
@@ -70,10 +62,6 @@ public final class ConnectFailures {
         return all;
     }
 
-    /**
-     * Returns the message of a failure, followed by the server's error reply if there was one, or else by the message
-     * of the root cause.
-     */
     public static String describe(Throwable failure) {
         Throwable reason = withCausesAndSuppressed(failure, MAX_DEPTH)
                 .filter(RedisCommandExecutionException.class::isInstance)
@@ -90,7 +78,7 @@ public final class ConnectFailures {
         return cause == null ? failure : rootCauseOf(cause);
     }
 
-    /** Returns whether the failure is a timeout or a BUSY reply, which a server that is only paused would cause too. */
+    /** A server that is only paused would cause these failures too. */
     static boolean isServerUnresponsive(Throwable failure) {
         return isTimeout(failure) || withCausesAndSuppressed(failure, MAX_DEPTH)
                 .anyMatch(each -> each instanceof ConnectTimeoutException || each instanceof RedisBusyException);

@@ -34,10 +34,7 @@ final class MaintenanceRedirectAddressRecorder implements PushListener {
         this.uriTemplate = uriTemplate;
     }
 
-    /**
-     * Records a {@code MOVING} notice, and ignores other messages. The notice consists of its type, a sequence number,
-     * the seconds for which it is valid, and the new address if that is known.
-     */
+    /** A notice has its type, a sequence number, the seconds for which it is valid, and the new address if known. */
     @Override
     public void onPushMessage(PushMessage message) {
         List<Object> parts = "MOVING".equals(message.getType())
@@ -51,10 +48,6 @@ final class MaintenanceRedirectAddressRecorder implements PushListener {
         }
     }
 
-    /**
-     * Returns the endpoint to which a managed Redis service has redirected its clients for maintenance, in its last
-     * {@code MOVING} push message. Returns {@code null} if there was no such message or it has expired.
-     */
     @Nullable RedisEndpointConnector redirectTarget() {
         MovingNotice notice = lastNotice;
         return notice != null && notice.endNanos - TimeSource.SYSTEM.nanoTime() > 0 ? notice.target : null;

@@ -27,15 +27,11 @@ public final class NettyChannelRegistry implements NettyCustomizer {
     private final NettyCustomizer delegate;
     private final Map<Object, Channel> channels = new ConcurrentHashMap<>();
 
-    /** Creates a registry that also forwards every callback to the application's own customizer. */
     public NettyChannelRegistry(NettyCustomizer delegate) {
         this.delegate = delegate;
     }
 
-    /**
-     * Stores a connection as an attribute of its Netty bootstrap. Each channel that the bootstrap creates inherits the
-     * attribute, and so can be matched to the connection. The client must call this before it opens the connection.
-     */
+    /** The client must call this before it opens the connection. */
     public static void tagBootstrapWithConnection(ConnectionBuilder connectionBuilder) {
         connectionBuilder.bootstrap().attr(CONNECTION_ATTRIBUTE, connectionBuilder.connection());
     }
@@ -55,10 +51,7 @@ public final class NettyChannelRegistry implements NettyCustomizer {
         delegate.afterChannelInitialized(channel);
     }
 
-    /**
-     * Returns the channel of a connection, or {@code null} if the connection has no socket or its client has no
-     * {@code NettyChannelRegistry}.
-     */
+    /** Returns {@code null} if the connection has no socket, or its client has no registry. */
     static @Nullable Channel findChannel(StatefulConnection<?, ?> connection) {
         return connection.getResources().nettyCustomizer() instanceof NettyChannelRegistry registry
                 ? registry.channels.get(connection) : null;

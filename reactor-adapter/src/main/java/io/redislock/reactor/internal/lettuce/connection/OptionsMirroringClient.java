@@ -23,8 +23,7 @@ public class OptionsMirroringClient extends RedisClient {
     @Override
     public final ClientOptions getOptions() {
         ClientOptions current = origin.getOptions();
-        // Also copy the application's current options into this client, because Lettuce builds the handshake from the
-        // client's own field instead of calling getOptions().
+        // Lettuce builds the handshake from the client's own field instead of calling getOptions().
         setOptions(current);
         return current;
     }

@@ -50,19 +50,17 @@ public final class RedisEndpointConnector {
         this.pubSub = pubSub;
     }
 
-    /** Returns a connector for the same URI that opens Pub/Sub connections. */
     public RedisEndpointConnector forPubSub() {
         return new RedisEndpointConnector(client, uri, connectTimeout, sentinelRanking, true);
     }
 
-    /** Connects within the timeout of the URI, whatever the role of the server. */
     Mono<StatefulRedisConnection<String, String>> connectToAnyRole() {
         return closeIfCancelled(() -> openConnection(uri.getTimeout()));
     }
 
     /**
-     * Makes one of a series of attempts to connect, within the time that {@link AdaptiveConnectTimeout} allows. Fails
-     * unless the server accepts writes.
+     * Makes one of a series of attempts to connect, under the {@link AdaptiveConnectTimeout}. Fails unless the server
+     * accepts writes.
      */
     public Mono<StatefulRedisConnection<String, String>> connectToPrimaryWithAdaptiveTimeout(String unusedKey) {
         return closeIfCancelled(() ->
@@ -70,10 +68,7 @@ public final class RedisEndpointConnector {
                         requireWritable(openConnection(limit), unusedKey, limit)));
     }
 
-    /**
-     * Connects, and fails unless the server accepts writes. This method is for the initial connect, which is not
-     * retried, so it gives a slow server the full timeout of the URI.
-     */
+    /** The initial connect is not retried, so it gives a slow server the full timeout of the URI. */
     Mono<StatefulRedisConnection<String, String>> connectToPrimaryWithFullTimeout(String unusedKey) {
         return closeIfCancelled(() -> requireWritable(openConnection(connectTimeout.maxTimeout()), unusedKey,
                 connectTimeout.maxTimeout()));
@@ -90,7 +85,6 @@ public final class RedisEndpointConnector {
                 .flatMap(this::openConnection), unusedKey, limit).onErrorComplete());
     }
 
-    /** Runs a command on a temporary connection. */
     public <T> Mono<T> queryOnTemporaryConnection(Function<RedisReactiveCommands<String, String>, Mono<T>> command) {
         return connectTimeout.runAttemptWithChosenTimeout(limit ->
                 Mono.usingWhen(closeIfCancelled(() -> openConnection(limit)),
@@ -135,10 +129,7 @@ public final class RedisEndpointConnector {
                 TimeSource.SYSTEM.timerScheduler());
     }
 
-    /**
-     * Returns a name for the server, for use in messages. {@code RedisURI.toString()} is not used, because it blocks
-     * until it has the credentials.
-     */
+    /** {@code RedisURI.toString()} is not used, because it blocks until it has the credentials. */
     static String displayNameOf(RedisURI uri) {
         if (uri.getSentinelMasterId() != null) {
             return "The primary of " + WireText.shown(uri.getSentinelMasterId());
@@ -154,8 +145,7 @@ public final class RedisEndpointConnector {
         sentinels.forEach(sentinel -> copy.withSentinel(RedisURI.builder(sentinel).withTimeout(limit).build()));
         RedisURI built = copy.build();
         for (int i = 0; i < sentinels.size(); i++) {
-            // The URI builder has overwritten each Sentinel's TLS settings with the primary's, so restore the
-            // originals.
+            // The builder has overwritten each Sentinel's TLS settings with the primary's.
             built.getSentinels().get(i).applySsl(sentinels.get(i));
         }
         return built;
@@ -166,11 +156,7 @@ public final class RedisEndpointConnector {
         return closeIfCancelled(RedisEndpointConnector::closeConnection, null, opening);
     }
 
-    /**
-     * Runs {@code opening} and emits its result, which is a connection or an object that owns connections. If the
-     * subscriber cancels before the result arrives, the result is passed to {@code closing} instead, so that it does
-     * not leak.
-     */
+    /** If the subscriber cancels before the result arrives, the result is passed to {@code closing} instead. */
     public static <T> Mono<T> closeIfCancelled(Consumer<? super T> closing, @Nullable Scheduler scheduler,
             Supplier<Mono<T>> opening) {
         return new MonoDiscardOnCancel<>(() -> new MonoDiscardOnCancel.Source<>() {
@@ -187,7 +173,7 @@ public final class RedisEndpointConnector {
         }, scheduler);
     }
 
-    /** Starts closing the connection at once, and returns a {@code Mono} that completes when it is closed. */
+    /** Starts closing at once, without waiting for a subscriber. */
     public static Mono<Void> closeConnection(StatefulConnection<String, String> connection) {
         // The client's shutdown may have closed the connection already, and Lettuce warns if it is closed twice.
         return isConnectionClosed(connection) ? Mono.empty() : Mono.fromFuture(connection.closeAsync(), true);

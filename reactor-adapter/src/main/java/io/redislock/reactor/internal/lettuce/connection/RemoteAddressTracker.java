@@ -21,7 +21,6 @@ final class RemoteAddressTracker implements RedisConnectionStateListener {
         addresses.put(connection, address);
     }
 
-    /** Returns the address to which the connection last connected, or {@code null} if Lettuce has reported none. */
     synchronized @Nullable SocketAddress lastAddressOf(StatefulConnection<?, ?> connection) {
         return addresses.get(connection);
     }

@@ -25,14 +25,9 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
- * A connection to one Sentinel that reports failures only to its caller, and keeps Lettuce from logging them. It avoids
- * two sources of warnings:
- * <ul>
- * <li>Lettuce's {@code connectSentinel} methods log every failure to connect. This class therefore connects to the
- *     Sentinel as if it were an ordinary Redis server.
- * <li>Lettuce logs failed automatic reconnects. This class therefore closes the connection when the socket breaks, so
- *     that Lettuce does not reconnect.
- * </ul>
+ * A connection to one Sentinel that reports failures only to its caller, and keeps Lettuce from logging them. It
+ * connects as if to an ordinary Redis server, because Lettuce's {@code connectSentinel} methods log every failure. It
+ * closes when the socket breaks, because Lettuce logs failed automatic reconnects.
  */
 final class SentinelConnection implements RedisConnectionStateListener {
 
@@ -51,7 +46,7 @@ final class SentinelConnection implements RedisConnectionStateListener {
     }
 
     /**
-     * Connects to a Sentinel, emits what {@code use} emits, and closes the connection when {@code use} has ended.
+     * Closes the connection when {@code use} has ended.
      *
      * @param uri the URI of the primary, which lists this Sentinel
      * @param timeout the time limit for connecting, and for each query
@@ -69,10 +64,7 @@ final class SentinelConnection implements RedisConnectionStateListener {
                 used -> Mono.fromRunnable(used::close));
     }
 
-    /**
-     * Builds the URI for connecting to a Sentinel. As in Lettuce, the Sentinel keeps its own credentials and TLS
-     * settings, while the client name and the library's name and version come from the primary's URI.
-     */
+    /** As in Lettuce, the Sentinel keeps its own credentials and TLS settings. */
     private static RedisURI buildSentinelUri(RedisURI uri, RedisURI sentinel, Duration timeout) {
         RedisURI address = RedisURI.builder(sentinel).withDatabase(0).withTimeout(timeout).build();
         address.setClientName(uri.getClientName());
@@ -83,15 +75,11 @@ final class SentinelConnection implements RedisConnectionStateListener {
         return address;
     }
 
-    /** Emits the fields of the Sentinel's reply to {@code SENTINEL MASTER}, which include the configuration epoch. */
     Mono<Map<String, String>> queryPrimaryState() {
         return withTimeout(Mono.defer(() -> sendSentinelCommand("MASTER", new MapOutput<>(StringCodec.UTF8))));
     }
 
-    /**
-     * Queries the Sentinel for the primary's host and port, and emits all addresses that Lettuce could resolve them to.
-     * Completes empty if the Sentinel names no primary.
-     */
+    /** Emits all addresses that the primary's host could resolve to, or nothing if the Sentinel names no primary. */
     Mono<List<SocketAddress>> queryPrimaryAddresses() {
         return withTimeout(Mono.defer(() ->
                 sendSentinelCommand("GET-MASTER-ADDR-BY-NAME", new ValueListOutput<>(StringCodec.UTF8)))
@@ -104,10 +92,7 @@ final class SentinelConnection implements RedisConnectionStateListener {
         return connection.isOpen();
     }
 
-    /**
-     * Starts closing the connection, unless that has begun, and returns a {@code Mono} that completes when it is
-     * closed.
-     */
+    /** Starts closing at once, without waiting for a subscriber. */
     Mono<Void> close() {
         closing.subscribe();
         return closing;
@@ -125,9 +110,8 @@ final class SentinelConnection implements RedisConnectionStateListener {
     }
 
     /**
-     * Applies the timeout to a Sentinel query. The query itself may still fail after the timeout has fired, and Reactor
-     * would log that failure as a dropped error. {@code materialize()} prevents this by wrapping the failure in a
-     * value, which Reactor drops silently.
+     * The query may still fail after the timeout, and Reactor would log that as a dropped error. {@code materialize()}
+     * wraps the failure in a value, which Reactor drops silently.
      */
     private <T> Mono<T> withTimeout(Mono<T> reply) {
         return reply.materialize()
@@ -137,10 +121,7 @@ final class SentinelConnection implements RedisConnectionStateListener {
                 .dematerialize();
     }
 
-    /**
-     * Returns all socket addresses of a host and port. The Lettuce client's resolver is applied first, because it may
-     * map them to another address, and the resulting host is then looked up in DNS. This may block.
-     */
+    /** The client's resolver is applied before DNS, because it may map the address to another. This may block. */
     private List<SocketAddress> resolveAddresses(String host, int port) throws UnknownHostException {
         SocketAddress mapped = connection.getResources().socketAddressResolver().resolve(RedisURI.create(host, port));
         if (!(mapped instanceof InetSocketAddress inet)) {

@@ -23,26 +23,19 @@ import reactor.core.publisher.Mono;
  * Disconnects from a primary that the Sentinels have replaced, even while that server still answers. An old primary may
  * go on accepting writes for as long as it is cut off from the Sentinels, and for some seconds after any failover.
  *
- * <p>This class polls the Sentinels to learn of a failover. It does not subscribe to their events, because the ACL
- * rules recommended in this library's documentation do not allow that.
- *
- * <p>Each Sentinel is polled over a connection that stays open. The Sentinel replies with its <i>epoch</i>, a number
- * that rises with each failover. From these replies, {@link SentinelFailoverDisconnectPolicy} decides whether to
- * disconnect. A Sentinel that does not answer is retried every few seconds without limit, because it may later be the
- * only one to report a failover.
+ * <p>Each Sentinel is polled for its epoch over a connection that stays open, because the manual's ACL does not allow
+ * subscribing to its events. {@link SentinelFailoverDisconnectPolicy} evaluates the replies. A Sentinel that does not
+ * answer is retried without limit, because it may later be the only one to report a failover.
  *
  * <p>Other processes acquire locks on the old primary until they notice the failover too. The new primary never learns
  * of those locks, so it would let this process acquire the same ones. After leaving the old primary, this process
- * therefore delays its acquisitions by {@link #ACQUISITION_HOLD_OFF}. In that time the other processes move to the new
- * primary, find that their locks are missing there, and cancel the work that those locks protected.
+ * therefore delays its acquisitions by {@link #ACQUISITION_HOLD_OFF}.
  */
 final class SentinelReplacedPrimaryDisconnector {
 
     /**
-     * How long this process delays its acquisitions after leaving a replaced primary. Other processes may still hold
-     * locks that exist only on that server. The delay lets them poll their Sentinels once, connect to the new primary
-     * and notice that those locks are lost, before this process acquires the same keys. There is no delay if the old
-     * primary had already stopped answering or accepting writes.
+     * Allows other processes to poll their Sentinels once, connect to the new primary, notice their losses and cancel
+     * their work. There is no delay if the old primary had already stopped answering or accepting writes.
      */
     private static final Duration ACQUISITION_HOLD_OFF = Duration.ofMillis(1250);
 
@@ -50,13 +43,10 @@ final class SentinelReplacedPrimaryDisconnector {
     private static final Duration SENTINEL_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration RETRY_DELAY_AFTER_REJECTION = Duration.ofSeconds(30);
     private static final Duration WARNING_INTERVAL = Duration.ofMinutes(1);
-    /**
-     * The maximum wait for the Sentinel connections to close. A limit is needed because a connection on a blocked event
-     * loop never closes.
-     */
+    /** A connection on a blocked event loop never closes. */
     private static final Duration CLOSE_TIMEOUT = Duration.ofMillis(500);
 
-    /** The logger. Its name differs from the class name and must not change, because operators filter logs by it. */
+    /** The name must not change, because operators filter by it. */
     private static final AsyncLogger LOG =
             AsyncLogger.of("io.redislock.reactor.internal.lettuce.connection.SentinelWatch");
 
@@ -65,7 +55,6 @@ final class SentinelReplacedPrimaryDisconnector {
     private final RemoteAddressTracker addresses;
     private final SentinelFailoverDisconnectPolicy detector;
     private final BooleanSupplier clientShutDown;
-    /** The most recent connection to each Sentinel, by the Sentinel's index in the URI. */
     private final Map<Integer, SentinelConnection> connections = new ConcurrentHashMap<>();
 
     private SentinelReplacedPrimaryDisconnector(RedisEndpointConnector endpoint, PrimaryConnection server,
@@ -98,10 +87,7 @@ final class SentinelReplacedPrimaryDisconnector {
         server.endOfWatch = Mono.defer(() -> stopPolling(polling));
     }
 
-    /**
-     * Stops polling, and completes when the Sentinel connections are closed or {@link #CLOSE_TIMEOUT} has passed. The
-     * wait is needed because Lettuce warns if the client is shut down while a connection is still closing.
-     */
+    /** Waits for the connections, because Lettuce warns if the client is shut down while one is still closing. */
     private Mono<Void> stopPolling(Disposable polling) {
         polling.dispose();
         return Flux.fromIterable(connections.values()).flatMap(SentinelConnection::close).then()
@@ -109,11 +95,9 @@ final class SentinelReplacedPrimaryDisconnector {
     }
 
     /**
-     * Returns the remote address of the connection to the primary, or {@code null} while that connection is down.
-     *
-     * <p>This method has two sources for the address, because each can fail. It first asks the socket, which is in a
-     * private field of Lettuce and may be inaccessible. It then asks {@link RemoteAddressTracker}, a connection
-     * listener. Lettuce skips that listener if one of the application's listeners throws first.
+     * Returns {@code null} while the connection is down. Either source of the address can fail: the socket may be in an
+     * inaccessible field of Lettuce, and Lettuce skips the {@link RemoteAddressTracker} if one of the application's
+     * listeners throws first.
      */
     private @Nullable SocketAddress connectedPrimaryAddress() {
         StatefulConnection<?, ?> connection = server.connection();
@@ -145,7 +129,6 @@ final class SentinelReplacedPrimaryDisconnector {
         }
     }
 
-    /** Polls one Sentinel, and connects to it again after each failure. */
     private final class SentinelPoller {
 
         private final int index;
@@ -183,8 +166,8 @@ final class SentinelReplacedPrimaryDisconnector {
         }
 
         /**
-         * Handles a failed poll, and returns the pause before the next one. A warning is logged only from the second
-         * failure in a row, because a single failure may be just a quick restart of the Sentinel.
+         * Returns the pause before the next poll. A single failure is not logged, because it may be just a quick
+         * restart of the Sentinel.
          */
         private Duration reportFailureAndGetRetryDelay(Throwable failure) {
             if (RedisErrorKind.of(failure).isUnsupportedOrDenied()) {

@@ -8,10 +8,7 @@ import reactor.core.publisher.Mono;
 /**
  * The connections for a deployment in which one primary has all keys.
  *
- * @param extraConnection opens a further connection to the primary
- * @param pubSubConnection opens a Pub/Sub connection to the primary
- * @param unusedKey a dummy key for testing that Pub/Sub works: the channels for test messages are named after it. The
- *     ACL must allow the key, but the key is never set.
+ * @param unusedKey names the channels on which Pub/Sub is tested. The ACL must allow the key, but it is never set.
  */
 public record SingleServerConnections(PrimaryConnection server,
         Mono<StatefulRedisConnection<String, String>> extraConnection,

@@ -26,9 +26,8 @@ import reactor.core.publisher.Sinks;
 import reactor.util.context.ContextView;
 
 /**
- * The period in which a {@link PrimaryConnection} uses one socket. All replies of a session come from one server
- * process, in the order in which the commands ran. A reconnect starts a new session, because it may reach another
- * server.
+ * A session of a {@link PrimaryConnection}. All its replies come from one server process, in the order in which the
+ * commands ran. A reconnect starts a new session, because it may reach another server.
  *
  * <p>Each session finds out anew which commands its server supports. It acquires and releases locks with Lua scripts at
  * first, and switches to far cheaper commands, such as {@code SET NX GET} and DELEX, where it can.
@@ -37,32 +36,25 @@ public final class SocketSession implements Answer.Origin {
 
     private enum AcquireMode {
         /**
-         * Acquisitions use a Lua script until the script has worked once, and plain commands after that. This proves
-         * that the server runs scripts. Without that proof, the process could acquire a lock that it cannot release.
+         * The script is used until it has worked once. A release may need a script, so without that proof, the process
+         * could acquire a lock that it cannot release.
          */
         SCRIPT_UNTIL_VERIFIED,
         PLAIN_COMMANDS,
-        /**
-         * Acquisitions always use the script, because the server has rejected {@code SET NX GET}, as Redis before 7.0
-         * does.
-         */
+        /** The server has rejected {@code SET NX GET}, as Redis before 7.0 does. */
         SCRIPT_ONLY
     }
 
     private final Outbox outbox;
     private final Sinks.Empty<Void> ended = Sinks.empty();
-    /**
-     * The conditional delete commands that the server may support. A command that the server does not know is removed
-     * and not probed again, because a server gains no commands during the life of a socket.
-     */
+    /** An unknown command is removed for good, because a server gains no commands during a session. */
     private final List<ConditionalDeleteCommand> deleteCommandCandidates =
             new CopyOnWriteArrayList<>(ConditionalDeleteCommand.values());
     private final FailedFeatureRetryBackoff probePause = new FailedFeatureRetryBackoff(TimeSource.SYSTEM,
             Duration.ofSeconds(1));
     /**
-     * The scripts whose next call must use EVAL, because the server does not have them. Normally a call sends EVALSHA,
-     * and retries with EVAL on NOSCRIPT. A call that has already timed out does not retry, so its script is recorded
-     * here. Otherwise a server that always replies late would never get the script.
+     * The scripts whose next call must use EVAL. A {@code StoreCall} normally follows NOSCRIPT with EVAL itself, but
+     * not after its timeout. Without this set, a server that always replies late would never get the script.
      */
     private final Set<String> missingScripts = ConcurrentHashMap.newKeySet();
     private volatile @Nullable ConditionalDeleteCommand deleteCommand;
@@ -89,23 +81,12 @@ public final class SocketSession implements Answer.Origin {
         return outbox;
     }
 
-    /**
-     * Runs a task on the socket's event loop, after the replies that are being read. If no event loop is available, the
-     * task runs at once on the calling thread.
-     */
+    /** Runs a task after the replies that are being read, or at once on this thread if no event loop is available. */
     public void executeOnEventLoop(Runnable task) {
         outbox.executeOnEventLoop(task);
     }
 
-    /**
-     * Makes one attempt to acquire an exclusive lock.
-     *
-     * <p>Releasing the lock may need a Lua script, so a lock taken on a server that forbids scripts could not be
-     * released. Attempts therefore use a script too, until a reply proves that scripts work. Later attempts use the
-     * cheaper {@code SET NX GET}, unless the server has rejected that command.
-     *
-     * @param router chooses the connection on which the attempt is sent
-     */
+    /** Sends an attempt for an exclusive lock. */
     public Mono<Answer<AcquireReply>> acquireLock(Router router, String key, String token, String expiryMillis,
             Duration timeout) {
         AcquireMode mode = acquireMode;
@@ -118,9 +99,8 @@ public final class SocketSession implements Answer.Origin {
     }
 
     /**
-     * Releases an exclusive lock. This uses the release script until a conditional delete command (DELEX or DELIFEQ) is
-     * known to work on this server. To find that out, some releases also send those commands with a value that no lock
-     * has, so that they delete nothing.
+     * Releases an exclusive lock, with the script until DELEX or DELIFEQ is known to work. Some releases also probe
+     * those commands with a value that no lock has, so that they delete nothing.
      */
     public Mono<Answer<OwnedReply>> releaseLock(Router router, String key, String value, Duration timeout) {
         ConditionalDeleteCommand command = deleteCommand;
@@ -129,9 +109,8 @@ public final class SocketSession implements Answer.Origin {
                 : StoreRequest.script(LockScript.RELEASE, key, value), OwnedReply::parse, timeout);
         return !shouldProbeDeleteCommands() ? release : Mono.deferContextual(caller -> {
             if (shouldProbeDeleteCommands()) {
-                // Test whether the server supports DELEX or DELIFEQ. Record the test as failed in advance, which
-                // suspends further tests for a while. Otherwise every release would start another test until the reply
-                // arrives. A successful reply clears the recorded failure.
+                // The probe counts as failed in advance. Otherwise every release would start another one until the
+                // reply arrives.
                 probePause.onFailure();
                 deleteCommandCandidates.forEach(candidate -> probeDeleteCommand(candidate, key, timeout, caller));
             }
@@ -140,8 +119,8 @@ public final class SocketSession implements Answer.Origin {
     }
 
     /**
-     * Returns whether it is time to test which conditional delete command the server supports. A server without client
-     * tracking is never probed, because it may be a proxy, and some proxies close the connection on an unknown command.
+     * A server without tracking is never probed, because it may be a proxy, and some proxies close the connection on an
+     * unknown command.
      */
     private boolean shouldProbeDeleteCommands() {
         return deleteCommand == null && !deleteCommandCandidates.isEmpty() && server().isWatched()
@@ -163,28 +142,16 @@ public final class SocketSession implements Answer.Origin {
                 });
     }
 
-    /**
-     * Records a NOSCRIPT reply that arrived after its command had timed out. It is too late to resend that command, so
-     * the next command that uses the script sends its source. Otherwise a server that always replies late would never
-     * get the script.
-     */
     void rememberScriptIsMissing(StoreCommand<?> late) {
         missingScripts.add(late.script());
     }
 
-    /**
-     * Returns true if the server is known to lack the command's script, in which case the caller must send the script's
-     * source. Only one caller gets true for each time that the script was found missing.
-     */
+    /** Only one caller gets true for each time that the script was found missing, and must then send its source. */
     boolean tryClaimSendingScriptSource(StoreCommand<?> next) {
         return !missingScripts.isEmpty() && missingScripts.remove(next.script());
     }
 
-    /**
-     * Records that the server has rejected a command, which is now being resent in another form. If the server does not
-     * support the options of SET, later acquisitions use the Lua script. If a conditional delete (DELEX or DELIFEQ) is
-     * unsupported or denied, later releases use the script until a new test shows that such a command works.
-     */
+    /** Chooses the form of later commands. The caller resends the rejected one. */
     void fallBackToScriptIfUnsupported(StoreCommand<?> rejected, RedisErrorKind error) {
         if (rejected.getType() == CommandType.SET && error == RedisErrorKind.UNSUPPORTED) {
             acquireMode = AcquireMode.SCRIPT_ONLY;
@@ -210,10 +177,8 @@ public final class SocketSession implements Answer.Origin {
                 } else if (replied.getOutput().hasError()) {
                     String error = replied.getOutput().getError();
                     if (RedisErrorKind.of(error).isServerNotWritable()) {
-                        // The server accepts no writes, so call refused() to start looking for the new primary.
-                        // refused() also takes a command to send to that primary. Pass an already cancelled dummy, so
-                        // that nothing is sent. A real resend could reach another server, but the caller needs its
-                        // command to run on this one.
+                        // refused() starts the search for the new primary, and takes a command to send there. It gets a
+                        // withdrawn one, because the caller needs its command to run on this server.
                         StoreCommand<R> noCopy = request.command(this);
                         noCopy.withdraw();
                         server().refused(replied, noCopy, error);

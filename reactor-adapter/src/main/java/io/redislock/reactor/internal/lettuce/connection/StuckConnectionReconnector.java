@@ -23,37 +23,25 @@ import reactor.core.publisher.Mono;
  */
 final class StuckConnectionReconnector {
 
-    /**
-     * The delay before the first attempt to open another connection. It leaves time for Lettuce's own immediate
-     * reconnect, and for a slow server to answer after all.
-     */
+    /** Leaves time for Lettuce's own immediate reconnect, and for a slow server to answer after all. */
     static final Duration FIRST_ATTEMPT_DELAY = Duration.ofMillis(250);
 
     /**
-     * How long the server may send no reply to unanswered commands before reconnecting starts. It is not shorter
-     * because another client's slow command can block a healthy server. After a false alarm, the next reply stops the
-     * reconnecting.
+     * This is not shorter, because another client's slow command can block a healthy server. After a false alarm, the
+     * next reply stops the reconnecting.
      */
     private static final Duration MAX_SILENCE = Duration.ofMillis(500);
     private static final Duration MIN_ATTEMPT_INTERVAL = Duration.ofMillis(250);
-    /**
-     * The upper bound of the interval between attempts to connect. The interval is random, so that the processes that a
-     * failover has cut off do not all reconnect at the same moment.
-     */
+    /** The interval is random, so that the processes that a failover has cut off do not all reconnect at once. */
     private static final Duration MAX_ATTEMPT_INTERVAL = Duration.ofSeconds(1);
-    /**
-     * The maximum number of attempts to connect that run at once. Attempts overlap when the server does not respond,
-     * because the next attempt starts before the previous one has timed out. An attempt lasts especially long if
-     * {@link AdaptiveConnectTimeout} has given it an extended timeout.
-     */
+    /** Attempts to connect overlap while the server is silent, especially under an extended timeout. */
     private static final int MAX_CONCURRENT_ATTEMPTS = 5;
     /**
-     * The length of one step in the pause between attempts to connect. The pause is a chain of short timer delays, so
-     * that it grows when the process is short of CPU. Otherwise attempts would pile up in an overloaded process.
+     * The pause between attempts to connect is a chain of delays of this length, so that it grows when the process is
+     * short of CPU. Otherwise attempts would pile up in an overloaded process.
      *
-     * <p>Linux throttles a container by freezing it for part of every 100 ms. A step that is due during a freeze ends
-     * late, which lengthens the pause. Keep this value well below 100 ms, because a longer step could span a whole
-     * freeze and still end on time.
+     * <p>Linux throttles a container by freezing it for part of every 100 ms. Keep this value well below that, because
+     * a longer step could span a whole freeze and still end on time.
      */
     private static final Duration TICK_PERIOD = Duration.ofMillis(20);
 
@@ -67,26 +55,19 @@ final class StuckConnectionReconnector {
             "Redis can be reached again", key -> this);
     private final TimeSource time;
     private final AtomicBoolean checkScheduled = new AtomicBoolean();
-    /** Whether a reply has been read since the last check for silence. */
     private volatile boolean replyReadSinceCheck;
     private volatile @Nullable Disposable reconnectTask;
     private volatile @Nullable String reconnectReason;
     private volatile @Nullable String lastFailure;
-    /** Whether the last attempt to connect may have failed only because the server is paused. */
     private volatile boolean serverMayBePaused;
-    /**
-     * Whether the last attempt to connect failed because the connection factory was stopped. The factory may have been
-     * restarted since, so calls wait for the next attempt instead of failing at once.
-     */
+    /** The last attempt to connect found the connection factory stopped, but it may have been restarted since. */
     private volatile boolean failureMayHaveEnded;
     private volatile long reconnectStartNanos;
 
     /**
-     * Creates a reconnector that is idle at first.
+     * The reconnector is idle at first.
      *
-     * @param connectAttempt makes one attempt to open a new connection. On success, it must itself tell this object to
-     *     stop further attempts.
-     * @param awaitsReplies tells whether the connection in use has commands that are still unanswered
+     * @param connectAttempt must itself stop the reconnecting when it succeeds
      * @param connected tells whether the connection in use is still open, and its server has not rejected writes
      */
     StuckConnectionReconnector(Mono<?> connectAttempt, BooleanSupplier awaitsReplies, BooleanSupplier connected,
@@ -97,10 +78,7 @@ final class StuckConnectionReconnector {
         this.time = time;
     }
 
-    /**
-     * Schedules a check that the server is still answering, unless one is scheduled already. The check repeats every
-     * {@link #MAX_SILENCE} while commands are unanswered, and starts reconnecting if no reply came in that time.
-     */
+    /** The check repeats every {@link #MAX_SILENCE} while commands are unanswered. */
     void ensureSilenceCheckScheduled() {
         if (!checkScheduled.get() && checkScheduled.compareAndSet(false, true)) {
             replyReadSinceCheck = false;
@@ -109,7 +87,7 @@ final class StuckConnectionReconnector {
     }
 
     void onReplyRead() {
-        // Write the volatile field only if it changes, because this runs for every reply and a read is cheaper.
+        // This runs for every reply, and a volatile read is cheaper than a write.
         if (!replyReadSinceCheck) {
             replyReadSinceCheck = true;
         }
@@ -117,8 +95,8 @@ final class StuckConnectionReconnector {
 
     private void reconnectIfServerSilent() {
         boolean silent = !replyReadSinceCheck;
-        // Clear checkScheduled before looking for unanswered commands. In the opposite order, a command that is sent
-        // between the two steps would be missed here, and would not schedule a check of its own either.
+        // Clear checkScheduled first. Otherwise a command that is sent between the two steps would be missed here, and
+        // would not schedule a check of its own either.
         checkScheduled.set(false);
         if (awaitsReplies.getAsBoolean()) {
             if (silent) {
@@ -128,17 +106,13 @@ final class StuckConnectionReconnector {
         }
     }
 
-    /**
-     * Called when the connection's event loop is blocked. If the connection is waiting for replies, starts reconnecting
-     * at once, because a new connection may get a different event loop.
-     */
+    /** Called when the event loop is blocked. There is no delay, because a new connection may get another loop. */
     void reconnectIfAwaitingReplies() {
         if (awaitsReplies.getAsBoolean()) {
             startReconnecting(EventLoopWatchdog.BLOCKED_MESSAGE, Duration.ZERO);
         }
     }
 
-    /** Starts the repeated attempts to open another connection, unless they are running already. */
     synchronized void startReconnecting(String why, Duration firstPause) {
         if (reconnectTask != null) {
             return;
@@ -146,8 +120,7 @@ final class StuckConnectionReconnector {
         reconnectReason = why;
         reconnectStartNanos = time.nanoTime();
         Disposable.Swap attempts = Disposables.swap();
-        // Set reconnectTask before subscribing. The first attempt needs to see it, and may begin on the timer's thread
-        // before subscribe() returns.
+        // The first attempt needs to see this field, and may begin on the timer before subscribe() returns.
         reconnectTask = attempts;
         attempts.update(delayInShortSteps(firstPause)
                 .concatWith(Mono.defer(() -> delayInShortSteps(randomAttemptInterval())).repeat())
@@ -157,11 +130,6 @@ final class StuckConnectionReconnector {
                 .subscribe());
     }
 
-    /**
-     * Waits for the given time as a chain of short timer delays. When the process is short of CPU, each delay ends
-     * late, so the whole wait grows. That is intended: it keeps attempts to connect from piling up in an overloaded
-     * process.
-     */
     private Mono<Long> delayInShortSteps(Duration pause) {
         long ticks = pause.dividedBy(TICK_PERIOD);
         return ticks == 0 ? time.delay(pause) : time.delay(TICK_PERIOD).repeat(ticks - 1).last();
@@ -184,16 +152,13 @@ final class StuckConnectionReconnector {
         lastFailure = message;
     }
 
-    /**
-     * Records that Redis is reachable, and stops trying to replace the stuck connection. Returns false if this class
-     * was not trying to replace it.
-     */
+    /** Stops reconnecting, and returns false if no reconnect was in progress. */
     synchronized boolean markReachableAndStopReconnecting() {
         outages.onConnected();
         return cancelCurrentReconnectAttempts();
     }
 
-    /** Stops the attempts to open another connection. Returns false if none were being made. */
+    /** Returns false if no reconnect was in progress. */
     synchronized boolean cancelCurrentReconnectAttempts() {
         Disposable ended = reconnectTask;
         reconnectTask = null;
@@ -214,31 +179,19 @@ final class StuckConnectionReconnector {
         return reconnectTask != null;
     }
 
-    /**
-     * Returns why reconnecting began, followed by the error of the last failed attempt, if any. Returns {@code null} if
-     * no reconnect is in progress.
-     */
+    /** Returns {@code null} if no reconnect is in progress. */
     synchronized @Nullable String reconnectReason() {
         return lastFailure == null ? reconnectReason : reconnectReason + ". " + lastFailure;
     }
 
-    /**
-     * Returns whether the reason for reconnecting has been logged already, either after a failed attempt to connect or
-     * by {@link EventLoopWatchdog}.
-     */
+    /** A failed attempt to connect logs its reason, and {@link EventLoopWatchdog} logs a blocked loop. */
     boolean isReasonLogged() {
         return lastFailure != null || EventLoopWatchdog.BLOCKED_MESSAGE.equals(reconnectReason);
     }
 
     /**
-     * Returns the error of the last failed attempt to connect, so that a call can fail at once instead of waiting for
-     * Redis. Returns {@code null} if the call should wait instead. It should wait in three cases:
-     * <ul>
-     * <li>No attempt has failed.
-     * <li>The attempt failed because the connection factory was stopped. The factory may be running again by now.
-     * <li>The server might be paused rather than down, for example because the attempt timed out. This case applies
-     *     only until reconnecting has lasted for {@code timeout}.
-     * </ul>
+     * Returns the error of the last failed attempt to connect, or {@code null} if a call should wait for Redis instead
+     * of failing at once. A server that may only be paused is waited for until reconnecting has lasted {@code timeout}.
      */
     @Nullable String reasonToFailFast(Duration timeout) {
         String last = lastFailure;

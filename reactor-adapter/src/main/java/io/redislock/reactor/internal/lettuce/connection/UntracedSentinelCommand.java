@@ -28,18 +28,12 @@ public final class UntracedSentinelCommand<T> extends Command<String, String, T>
         super(CommandType.SENTINEL, output, new CommandArgs<>(StringCodec.UTF8).add(subcommand).addValue(primaryName));
     }
 
-    /**
-     * Emits the Sentinel's reply, or fails with its error. A failure that arrives after the subscriber has cancelled is
-     * ignored.
-     */
+    /** A failure that arrives after the subscriber has cancelled is ignored. */
     Mono<T> reply() {
         return reply.asMono();
     }
 
-    /**
-     * Returns a dummy trace context, to keep Lettuce from tracing this command. If a command provides no trace context
-     * at all, Lettuce wraps it in another command and traces that wrapper. Providing the dummy prevents the wrapping.
-     */
+    /** Without this dummy context, Lettuce would wrap the command in another one, and trace that wrapper. */
     @Override
     public TraceContext getTraceContext() {
         return TraceContext.EMPTY;

@@ -51,10 +51,7 @@ final class WriteProbe {
                 .then();
     }
 
-    /**
-     * Returns whether the failure is an error reply that a healthy primary could give too, and that therefore does not
-     * show whether the server accepts writes.
-     */
+    /** An error reply is inconclusive if a healthy primary could give it too. */
     static boolean isInconclusiveError(Throwable failure) {
         RedisErrorKind kind = RedisErrorKind.of(failure);
         return failure instanceof RedisCommandExecutionException && !kind.isServerNotWritable()

@@ -19,6 +19,8 @@
  *     The rest is in the parent package: {@code ApplicationRedisClientSource}, {@code ReplaceableClientConnector},
  *     {@code DedicatedEventLoopClient} and {@code ClientSwitchingConnections}.
  * </ul>
+ *
+ * <p>An <i>epoch</i> is the configuration epoch that a Sentinel reports, a number that rises with each failover.
  */
 @NullMarked
 package io.redislock.reactor.internal.lettuce.connection;
