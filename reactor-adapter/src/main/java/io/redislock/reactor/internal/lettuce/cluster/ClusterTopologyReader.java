@@ -28,35 +28,32 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
- * Connects to the nodes of a Cluster and reads the topology that each node reports in CLUSTER NODES.
+ * Connects to the nodes of a Cluster and reads their views of the topology.
  *
- * <p>The library does not use Lettuce's own topology refresh, because that refresh waits for a reply from every node. A
- * single frozen node would delay the result for the whole timeout that is set in the {@code RedisURI}.
+ * <p>Lettuce's own topology refresh waits for a reply from every node, so a single frozen node would delay its result
+ * for the whole timeout of the {@code RedisURI}.
  */
 final class ClusterTopologyReader {
 
     /**
-     * How many nodes a topology refresh picks at random to query: up to this many connected nodes, and up to this many
-     * unconnected ones. The limit keeps the cost of a refresh from growing with the Cluster.
+     * A refresh samples up to this many connected nodes and as many unconnected ones, so that its cost does not grow
+     * with the Cluster.
      */
     private static final int SAMPLE_SIZE = 3;
 
-    /** The logger. Its name differs from the class's name and must not change, because operators filter by it. */
+    /** The name must not change, because operators filter by it. */
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.lettuce.cluster.ClusterNodes");
 
     private final RedisClusterClient cluster;
     private final RedisClient client;
     private final List<RedisURI> seeds;
     private final Map<String, RedisEndpointConnector> endpoints = new ConcurrentHashMap<>();
-    /** The addresses that are being queried on a temporary connection right now. */
     private final Set<String> temporaryConnectionAddresses = ConcurrentHashMap.newKeySet();
     private volatile List<RedisClusterNode> lastSeenNodes = List.of();
 
     /**
-     * Creates a reader that starts from the seed addresses of the application's client.
-     *
-     * @param cluster the application's Cluster client, which must have loaded its partitions
-     * @param client the standalone client that connects to the individual nodes
+     * The application's {@code cluster} must have loaded its partitions. The standalone {@code client} connects to the
+     * individual nodes.
      */
     ClusterTopologyReader(RedisClusterClient cluster, RedisClient client) {
         this.cluster = cluster;
@@ -71,10 +68,7 @@ final class ClusterTopologyReader {
         return seeds;
     }
 
-    /**
-     * Creates a standalone client for connecting to individual nodes. The Cluster client is not suitable, because its
-     * connections follow redirects by themselves.
-     */
+    /** The Cluster client is not suitable, because its connections follow redirects by themselves. */
     static RedisClient createNodeClient(RedisClusterClient cluster) {
         return new OptionsMirroringClient(cluster, cluster.getResources(), new RedisURI());
     }
@@ -83,23 +77,18 @@ final class ClusterTopologyReader {
         return client.getOptions();
     }
 
-    /**
-     * Returns the endpoint for a node's address. As in Lettuce, all nodes get the credentials and TLS settings of the
-     * first seed URI.
-     */
+    /** As in Lettuce, all nodes get the credentials and TLS settings of the first seed URI. */
     RedisEndpointConnector endpointAt(String address) {
         return endpoints.computeIfAbsent(address,
                 key -> new RedisEndpointConnector(client, Redirection.uri(key, seeds.get(0))));
     }
 
     /**
-     * Sends CLUSTER NODES to a random sample of the nodes, and emits each node's description of the Cluster as it
-     * arrives. A node that fails is left out.
+     * Emits each view as it arrives, and leaves out a node that fails.
      *
-     * @param open the working connections by address, of which a random sample is queried
+     * @param open the working connections by address
      * @param suspects addresses that are queried in addition to the sample, if they have a working connection
-     * @param mayConnectTo tests whether an address without a working connection may be sampled too. Such an address is
-     *     queried on a temporary connection.
+     * @param mayConnectTo tests whether an address without a working connection may be sampled
      */
     Flux<TopologyView> queryRandomSampleOfNodes(Map<String, StatefulRedisConnection<String, String>> open,
             Set<String> suspects, Predicate<String> mayConnectTo) {
@@ -116,15 +105,11 @@ final class ClusterTopologyReader {
         });
     }
 
-    /** Emits one node's view of the topology, or completes empty if the query fails. */
     Mono<TopologyView> queryView(String source, StatefulRedisConnection<String, String> open) {
         return parseView(source, Mono.defer(() -> LettuceReactiveApiShim.commandsOf(open).clusterNodes()));
     }
 
-    /**
-     * Opens a temporary connection to a node to read its view of the topology. Other refreshes skip the address until
-     * the query has ended, because further handshakes with that node would only slow down this one.
-     */
+    /** Other refreshes skip the address meanwhile, because further handshakes would only slow this one down. */
     private Mono<TopologyView> queryViewOnTemporaryConnection(String source) {
         return parseView(source, Mono.using(() -> temporaryConnectionAddresses.add(source),
                 added -> endpointAt(source).queryOnTemporaryConnection(redis -> redis.clusterNodes()),
@@ -143,10 +128,8 @@ final class ClusterTopologyReader {
     }
 
     /**
-     * Returns the given view of the topology if the node that sent it belongs to our Cluster, and otherwise an empty
-     * view. The check is needed because another Cluster may have taken over an old address, and must not get our
-     * commands. A node counts as ours if its address is one of the configured ones, or if its view lists a node ID that
-     * we already know.
+     * Returns an empty view for a node of another Cluster, which may have taken over an old address, and must not get
+     * our commands.
      */
     private TopologyView acceptIfSameCluster(TopologyView view) {
         Set<String> ids = knownNodes().map(RedisClusterNode::getNodeId).collect(Collectors.toSet());

@@ -28,25 +28,19 @@ import reactor.core.publisher.Mono;
 final class RepointedAddressReconnector {
 
     /**
-     * The minimum time between two checks of whether a Cluster master's DNS name now points to a different server.
-     *
-     * <p>After a failover, the name may be switched from the old master to the new one at any time. Until a check
-     * notices the switch, commands still go to the old master and fail. The interval is therefore fixed, because a
-     * growing backoff would prolong that outage.
+     * The interval is fixed, because the name may be switched at any time after a failover. Commands fail until a check
+     * notices the switch, so a growing backoff would prolong the outage.
      */
     private static final Duration MIN_CHECK_INTERVAL = Duration.ofSeconds(1);
     private static final Duration CHECK_TIMEOUT = Duration.ofSeconds(5);
 
-    /** The logger. Its name differs from the class's name and must not change, because operators filter by it. */
+    /** The name must not change, because operators filter by it. */
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.lettuce.cluster.AddressCheck");
 
     private final ClusterTopologyReader topologyReader;
     private final Map<String, PrimaryConnection> connections;
     private final Function<RedisEndpointConnector, Mono<StatefulRedisConnection<String, String>>> connector;
-    /**
-     * The ID of the node that last answered at each address. Until a node has answered there, this is the first ID that
-     * any reply to CLUSTER NODES listed for the address.
-     */
+    /** The node that last answered at each address, or until then the first one that any view listed there. */
     private final Map<String, String> nodeIdsByAddress = new ConcurrentHashMap<>();
     private final Map<String, FailedFeatureRetryBackoff> pauses = new ConcurrentHashMap<>();
     private final Set<String> addressesBeingChecked = ConcurrentHashMap.newKeySet();
@@ -58,11 +52,7 @@ final class RepointedAddressReconnector {
         this.connector = connector;
     }
 
-    /**
-     * Looks in one node's reply to CLUSTER NODES ({@code view}) for signs that an address now leads to a different node
-     * than before, as a DNS name can after a failover. For each such address, starts a background check that reconnects
-     * if the node has really changed. The caller must already have merged {@code view} into {@code slots}.
-     */
+    /** The caller must already have merged {@code view} into {@code slots}. */
     void findAndCheckSuspectAddresses(TopologyView view, SlotMap slots) {
         nodeIdsByAddress.put(view.sourceAddress(), view.sourceNodeId());
         if (view.sourceNodeSlots().isEmpty() && slots.masterAddresses().contains(view.sourceAddress())) {
@@ -76,9 +66,8 @@ final class RepointedAddressReconnector {
     }
 
     /**
-     * Checks in the background whether the address now leads to another node, and replaces the connection if so. Does
-     * nothing if a check is running or has just run. Skipping is safe: if the connection is wrong, the next redirect or
-     * topology refresh calls this method again.
+     * Checks the address in the background, unless a check is running or has just run. Skipping is safe: if the
+     * connection is wrong, the next redirect or refresh calls this method again.
      */
     void reconnectIfRepointed(String address) {
         PrimaryConnection master = connections.get(address);
@@ -103,10 +92,6 @@ final class RepointedAddressReconnector {
                 .subscribe(null, failure -> LOG.debug("No other primary at {}: {}", address, failure.getMessage()));
     }
 
-    /**
-     * Emits whether the two connections lead to nodes with different IDs. Emits false if the query fails or times out
-     * on either connection.
-     */
     private Mono<Boolean> reachesAnotherNode(String address, StatefulRedisConnection<String, String> newConnection,
             StatefulRedisConnection<String, String> oldConnection) {
         return Mono.zip(topologyReader.queryView(address, newConnection).map(TopologyView::sourceNodeId)

@@ -19,23 +19,19 @@ final class SlotMap {
 
     private final AtomicReferenceArray<String> masters = new AtomicReferenceArray<>(SlotHash.SLOT_COUNT);
     /**
-     * For each slot, when its master last changed, as a value of the counter {@link #logicalTime}. A topology refresh
-     * skips the slots that have changed since it began, so that a slow refresh cannot overwrite newer information.
+     * The {@link #logicalTime} at which each slot's master last changed. A refresh skips the slots that have changed
+     * since it began, so that a slow refresh cannot overwrite newer information.
      */
     private final long[] changedAt = new long[SlotHash.SLOT_COUNT];
     /**
-     * For each slot, the last conflict in which nodes reported different masters for it, and which master won. This is
-     * kept between topology refreshes. Otherwise a node with outdated information that answers first would move the
-     * slot back to the losing master in every refresh.
+     * The last conflict over each slot is kept between refreshes. Otherwise an outdated node that answers first would
+     * move the slot back to the losing master in every refresh.
      */
     private final @Nullable ClaimConflict[] conflicts = new ClaimConflict[SlotHash.SLOT_COUNT];
     private long logicalTime;
     private BitSet movedSlots = new BitSet();
 
-    /**
-     * Creates the map from a list of nodes. A slot without a master is assigned to an arbitrary node, which will reject
-     * or redirect its commands.
-     */
+    /** A slot without a master is assigned to an arbitrary node, which will reject or redirect its commands. */
     SlotMap(List<RedisClusterNode> nodes) {
         String any = Redirection.address(nodes.get(0).getUri());
         IntStream.range(0, SlotHash.SLOT_COUNT).forEach(slot -> masters.set(slot, any));
@@ -53,17 +49,12 @@ final class SlotMap {
         return IntStream.range(0, SlotHash.SLOT_COUNT).mapToObj(masters::get).collect(Collectors.toSet());
     }
 
-    /**
-     * Assigns a slot to the target of a MOVED redirect. The redirect is ignored if the slot is no longer assigned to
-     * the node that sent it.
-     */
     synchronized void applyMovedRedirect(int slot, String from, String to) {
         if (masterOf(slot).equals(from) && !to.equals(from)) {
             setMasterAndRecordMove(slot, to, ++logicalTime);
         }
     }
 
-    /** Returns the slots that have changed their master since the last call, and forgets them. */
     synchronized BitSet takeMovedSlots() {
         BitSet taken = movedSlots;
         movedSlots = new BitSet();
@@ -80,17 +71,15 @@ final class SlotMap {
         movedSlots.set(slot);
     }
 
-    /** The master that a CLUSTER NODES reply names for a slot, and that master's configuration epoch. */
+    /** The master that a view names for a slot, and that master's configuration epoch. */
     private record SlotClaim(String master, long epoch) {
     }
 
     private record ClaimConflict(SlotClaim winner, SlotClaim loser) {
 
         /**
-         * Returns whether a node's claim about a slot's master is outdated. That is the case if the claim has already
-         * lost to one with a higher configuration epoch, and the node has not yet seen that epoch.
-         *
-         * @param newestEpoch the highest epoch that the node knows
+         * A claim that has lost is stale unless its view's highest epoch, {@code newestEpoch}, has reached the
+         * winner's.
          */
         boolean isStaleClaim(SlotClaim claim, long newestEpoch) {
             return claim.equals(loser) && newestEpoch < winner.epoch();
@@ -98,8 +87,8 @@ final class SlotMap {
     }
 
     /**
-     * Updates the slot map from the nodes' replies to CLUSTER NODES during one topology refresh. If the replies name
-     * different masters for a slot, this class prefers the master with the highest configuration epoch, as Redis does.
+     * Applies the views of one refresh. If they name different masters for a slot, the one with the highest
+     * configuration epoch is preferred, as in Redis.
      */
     final class ViewMerger {
 
@@ -112,8 +101,7 @@ final class SlotMap {
         }
 
         /**
-         * Updates the slot map from one node's reply to CLUSTER NODES. Returns the addresses of the masters from which
-         * this update has moved a slot to another master.
+         * Returns the addresses of the masters that have lost a slot in this merge.
          *
          * @param serving the addresses of the masters that have a working connection
          */
@@ -126,12 +114,9 @@ final class SlotMap {
                 for (int slot = 0; slot < claims.length; slot++) {
                     SlotClaim claim = claims[slot];
                     String current = masterOf(slot);
-                    // A node may report a new master for this slot, but that node's information may be outdated. So
-                    // accept the new master only in one of these cases:
-                    // - There is no working connection to the old master.
-                    // - The old master has itself reported that it no longer has the slot.
-                    // - The old master was put in the map earlier in this same topology refresh. That entry came from
-                    //   another node's reply, which may be just as outdated.
+                    // The claim may be outdated, so a serving master keeps the slot until it has given the slot up
+                    // itself. A master that this same refresh has entered gets no such protection, because its claim
+                    // may be just as outdated.
                     if (claim != null && !claim.master().equals(current) && changedAt[slot] <= startTime
                             && (changedAt[slot] == startTime || !serving.contains(current)
                                     || hasGivenUpSlot(current, slot))) {

@@ -9,9 +9,8 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
- * Updates the map from Cluster slots to masters in the background, and combines a burst of requests into few refreshes.
- * A frozen node delays nothing: each node's reply to CLUSTER NODES is applied as it arrives, and a new refresh can
- * start before the last one has ended.
+ * Updates the {@link SlotMap} in the background, and combines a burst of requests into few refreshes. A frozen node
+ * delays nothing: each view is applied as it arrives, and a new refresh can start before the last one has ended.
  */
 final class TopologyRefresher {
 
@@ -34,20 +33,12 @@ final class TopologyRefresher {
         this.onSlotsMoved = onSlotsMoved;
     }
 
-    /**
-     * Requests a refresh that queries the given master in addition to the random sample of nodes, because that master
-     * seems to have lost slots. The master is added only if it has a working connection.
-     */
+    /** Adds a master that seems to have lost slots to the random sample, if it has a working connection. */
     void requestRefreshIncluding(String master, boolean includeUnconnected) {
         suspectMasters.add(master);
         requestRefresh(includeUnconnected);
     }
 
-    /**
-     * Requests a refresh of the slot map, which runs in the background.
-     *
-     * @param includeUnconnected whether the refresh also queries nodes to which there is no working connection
-     */
     void requestRefresh(boolean includeUnconnected) {
         if (includeUnconnected) {
             includeUnconnectedNodes.set(true);
@@ -77,10 +68,7 @@ final class TopologyRefresher {
                 });
     }
 
-    /**
-     * Returns whether a connection to the master at this address is being opened. A refresh does not query such a
-     * master, because a second handshake would only slow down the first.
-     */
+    /** A refresh skips a master that is being connected to, because a second handshake would slow down the first. */
     private boolean isConnecting(String address) {
         PrimaryConnection master = connections.get(address);
         return master != null && master.isConnecting();

@@ -32,19 +32,17 @@ record TopologyView(String sourceAddress, List<RedisClusterNode> nodes) {
         return new TopologyView(source, nodes);
     }
 
-    /** Returns the ID of the node that sent this view, or an empty string if the view does not list that node. */
+    /** Returns an empty string if the view does not list the node that sent it. */
     String sourceNodeId() {
         return nodes.stream().filter(node -> node.is(RedisClusterNode.NodeFlag.MYSELF))
                 .map(RedisClusterNode::getNodeId).findFirst().orElse("");
     }
 
-    /** Calls the action with the address and the ID of each node that has slots. */
     void forEachMaster(BiConsumer<String, String> action) {
         nodes.stream().filter(node -> !node.hasNoSlots())
                 .forEach(node -> action.accept(Redirection.address(node.getUri()), node.getNodeId()));
     }
 
-    /** Returns the slots that the node that sent this view claims for itself. */
     BitSet sourceNodeSlots() {
         BitSet slots = new BitSet();
         nodes.stream().filter(node -> node.is(RedisClusterNode.NodeFlag.MYSELF))
