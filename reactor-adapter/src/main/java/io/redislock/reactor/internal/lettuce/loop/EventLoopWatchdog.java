@@ -26,16 +26,12 @@ public final class EventLoopWatchdog {
 
     private static final Duration TICK_PERIOD = Duration.ofMillis(100);
     private static final int MAX_TICKS_WHILE_WAITING = 4;
-    /**
-     * How many checks in a row (one every 100 ms) must find no progress before the event loop counts as blocked, if its
-     * thread is {@code RUNNABLE}. Such a thread gets more time than a waiting thread, because it may just be loading
-     * classes.
-     */
+    /** A running thread gets more time than a waiting one, because it may just be loading classes. */
     private static final int MAX_TICKS_WHILE_RUNNING = 7;
 
-    /** The logger. Its name differs from the class name and must not change, because operators filter logs by it. */
+    /** The name must not change, because operators filter by it. */
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.lettuce.loop.LoopWatch");
-    /** The number of watchdogs in this process that currently see their event loop as blocked. */
+    /** Counts watchdogs, of which one loop may have several. */
     private static final AtomicInteger BLOCKED_LOOP_COUNT = new AtomicInteger();
     private static final PerSubjectThrottle WARNING_LIMIT = new PerSubjectThrottle(TimeSource.SYSTEM,
             Duration.ofSeconds(10), Integer.MAX_VALUE);
@@ -44,37 +40,16 @@ public final class EventLoopWatchdog {
     private final BooleanSupplier awaitsReply;
     private final Runnable onBlocked;
 
-    /**
-     * Gives access to the event loop's thread, and to the number of commands and replies that the loop has handled.
-     * This watchdog obtains the object by running a small task on the loop, so the field is {@code null} until that
-     * task has run.
-     */
+    /** Knows the loop's thread and its progress. It is {@code null} until the first probe has run. */
     private volatile @Nullable ApplicationCodeLoopTimeBudget budget;
     private volatile boolean tickScheduled;
-    /**
-     * Whether the task that tests if the event loop is responsive has been submitted and has not run yet. Guarded by
-     * this object's monitor.
-     */
+    /** This field and the next three are guarded by this object's monitor. */
     private boolean probePending;
-    /** Whether the loop currently counts as blocked. Guarded by this object's monitor. */
     private boolean blocked;
-    /**
-     * The event loop's count of handled commands and replies when the latest check was scheduled. A different count at
-     * the check shows that the loop is not blocked. Guarded by this object's monitor.
-     */
     private int lastProgress;
-    /**
-     * How many periodic checks in a row have found that the event loop made no progress. Guarded by this object's
-     * monitor.
-     */
     private int stuckTicks;
 
-    /**
-     * Creates a watchdog for one connection's event loop.
-     *
-     * @param awaitsReply tells whether the connection still awaits a reply
-     * @param onBlocked called on the timer's thread, at each tick while the loop is blocked
-     */
+    /** The timer's thread calls {@code onBlocked} at each tick while the loop is blocked. */
     public EventLoopWatchdog(EventExecutor loop, BooleanSupplier awaitsReply, Runnable onBlocked) {
         this.loop = loop;
         this.awaitsReply = awaitsReply;
@@ -83,9 +58,8 @@ public final class EventLoopWatchdog {
     }
 
     /**
-     * Starts a one-time check of every event loop in this loop's group, to find those that are blocked. Call this when
-     * opening another connection. Netty may assign that connection to any loop of the group, including a blocked loop
-     * that no watchdog is checking yet.
+     * Checks every loop of this loop's group once. Call this when opening another connection, because Netty may assign
+     * it to a blocked loop that no watchdog is checking yet.
      */
     public void checkSiblingLoops() {
         for (EventExecutor sibling : loop.parent()) {
@@ -93,10 +67,7 @@ public final class EventLoopWatchdog {
         }
     }
 
-    /**
-     * Returns whether any event loop in this process is known to be blocked. This matters when opening a connection:
-     * Netty may assign the new connection to the blocked loop, where it would hang.
-     */
+    /** A new connection would hang if Netty assigned it to a blocked loop. */
     public static boolean isAnyLoopBlocked() {
         return BLOCKED_LOOP_COUNT.get() > 0;
     }
@@ -105,7 +76,7 @@ public final class EventLoopWatchdog {
         return blocked;
     }
 
-    /** Records that the event loop has written a command or read a reply, which shows that it is not blocked. */
+    /** Call this when the event loop has written a command or read a reply. */
     public void onProgress() {
         ApplicationCodeLoopTimeBudget loopBudget = budget;
         if (loopBudget != null && loopBudget.thread() == Thread.currentThread()) {
@@ -113,10 +84,7 @@ public final class EventLoopWatchdog {
         }
     }
 
-    /**
-     * Starts the periodic checks of the event loop, unless they are running. Call this whenever the connection begins
-     * to await a reply.
-     */
+    /** Call this whenever the connection begins to await a reply. */
     public void startWatching() {
         if (!tickScheduled) {
             scheduleTick();
@@ -131,10 +99,7 @@ public final class EventLoopWatchdog {
         }
     }
 
-    /**
-     * Submits a small task that shows, by running, that the event loop is not blocked. Does nothing if the previous one
-     * has not run yet. Returns false if the loop is shut down.
-     */
+    /** Returns false if the loop is shut down. */
     private synchronized boolean trySubmitProbe() {
         if (!probePending) {
             try {
