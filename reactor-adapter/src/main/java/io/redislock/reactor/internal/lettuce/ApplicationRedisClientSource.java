@@ -11,23 +11,16 @@ import org.jspecify.annotations.Nullable;
  */
 public interface ApplicationRedisClientSource {
 
-    /**
-     * An internal interface of the {@code ReactiveRedisLocks} builder. It lets the Spring Boot starter pass in an
-     * {@link ApplicationRedisClientSource} without a public builder method.
-     */
+    /** Lets the starter pass a source to the {@code ReactiveRedisLocks} builder without a public builder method. */
     interface ClientSourceSetter {
 
-        /**
-         * Makes the library fetch the current Lettuce client from {@code source} before connecting to Redis. The
-         * library then follows an application that replaces its client, as Spring's connection factory does on a
-         * restart. Without this call, the library always uses the client that was passed to the builder.
-         */
+        /** Without this call, the locks always use the client that was passed to the builder. */
         void useClientSource(ApplicationRedisClientSource source);
     }
 
     /**
-     * Returns the source's current client, or {@code null} if it has none. Like {@link #uris}, this method is called
-     * only on a thread that may block.
+     * Returns {@code null} if there is no client. This method and {@link #uris} are called only on a thread that may
+     * block.
      */
     @Nullable AbstractRedisClient currentClient();
 

@@ -43,26 +43,17 @@ import reactor.util.retry.Retry;
 final class ClientSwitchingConnections implements Connections {
 
     /**
-     * How long the library waits for the application to replace its Lettuce client, for example while Spring's
-     * connection factory restarts. Normally, calls fail and warnings are logged only after this time.
-     *
-     * <p>The same duration also limits each step of closing the old connections, and the pause between attempts to
-     * connect. It is the usual interval between checks for a new client, too.
+     * How long calls wait for the application to replace its client before they normally fail with a warning. It also
+     * limits each step of closing and the pause between attempts to connect, and is the usual interval of polling.
      */
     private static final Duration GRACE_PERIOD = Duration.ofSeconds(1);
 
     private static final Duration RETRY_DELAY = Duration.ofMillis(50);
 
-    /**
-     * One of the application's Lettuce clients, the library's copy of it with separate event loops, and the connections
-     * that the copy has opened.
-     */
+    /** A client of the application, the {@link DedicatedEventLoopClient} derived from it, and its connections. */
     record ClientConnections(AbstractRedisClient sourceClient, RedisClient derivedClient, Connections connections) {
 
-        /**
-         * Closes the connections, and then shuts down the library's own client, which opened them. Each step is awaited
-         * only for a limited time, because it would never finish on a blocked event loop.
-         */
+        /** The wait for each step is limited, because the step would never finish on a blocked event loop. */
         Mono<Void> closeAndShutDownClient() {
             return awaitWithinGracePeriod(connections.close())
                     .then(awaitWithinGracePeriod(Mono.fromFuture(derivedClient::shutdownAsync)));
@@ -70,10 +61,8 @@ final class ClientSwitchingConnections implements Connections {
     }
 
     /**
-     * The application's current Lettuce client, and the connections to which commands are sent. Until the connections
-     * for that client are open, {@code connections} is a placeholder at which commands wait.
-     *
-     * @param client the application's client, or {@code null} while it has none, as during a restart
+     * The client is {@code null} while the application has none. The connections are the placeholder until real ones
+     * are open.
      */
     private record CurrentClientRoute(@Nullable AbstractRedisClient client, BooleanSupplier clientShutDown,
             Connections connections) {
@@ -85,30 +74,23 @@ final class ClientSwitchingConnections implements Connections {
 
     private final Mono<AbstractRedisClient> sourceClient;
     private final Function<AbstractRedisClient, Mono<ClientConnections>> opener;
-    /**
-     * A stand-in that never connects. Commands wait in it until the application has a running Lettuce client and the
-     * real connections are open.
-     */
+    /** Commands wait in this stand-in, which never connects, until the real connections are open. */
     private final SingleServerConnections placeholder;
     private final Disposable.Swap connectTask = Disposables.swap();
     private final Disposable sourcePolling;
 
     private volatile CurrentClientRoute route;
-    /**
-     * The most recently opened connections. They are kept even after they are closed, because they know whether Redis
-     * is a Cluster, and key names depend on that.
-     */
+    /** These are kept after closing, because they know whether Redis is a Cluster, and key names depend on that. */
     private volatile ClientConnections lastOpened;
     private volatile @Nullable Throwable lastFailure;
     private volatile @Nullable KeyWatcher watcher;
     private boolean closed;
 
     /**
-     * Starts with connections that are open already, and begins to poll for a change of the application's Lettuce
-     * client.
+     * Starts with open connections, and begins to poll the source.
      *
      * @param sourceClient emits the application's current client, or fails if there is none
-     * @param opener opens the connections for such a client. Its {@code Mono} must not be cancelled.
+     * @param opener returns a {@code Mono} that must not be cancelled
      */
     ClientSwitchingConnections(ClientConnections first, Mono<AbstractRedisClient> sourceClient,
             Function<AbstractRedisClient, Mono<ClientConnections>> opener) {
@@ -129,10 +111,7 @@ final class ClientSwitchingConnections implements Connections {
         });
     }
 
-    /**
-     * Completes when a step of closing has ended, or after {@link #GRACE_PERIOD} at the latest. A step that takes
-     * longer is not cancelled.
-     */
+    /** A step that takes longer is not cancelled. */
     private static Mono<Void> awaitWithinGracePeriod(Mono<Void> closing) {
         return closing.onErrorComplete().cache().or(TimeSource.SYSTEM.delay(GRACE_PERIOD).then());
     }
@@ -144,13 +123,9 @@ final class ClientSwitchingConnections implements Connections {
     }
 
     /**
-     * Stops sending commands over the current Redis connections, and schedules the opening of new ones. Until those are
-     * open, commands wait in a placeholder connection. Does nothing if this object is closed, or if another thread has
-     * already replaced {@code old}.
+     * Routes commands to the placeholder until new connections are open, and returns the route that is now current.
      *
-     * @param old the client and connections that the caller wants to replace
-     * @param client the Lettuce client to reconnect with, or {@code null} to wait for the application to supply one
-     * @return the client and connections that are now current, normally {@code client} and the placeholder
+     * @param client {@code null} to wait for the application to supply one
      */
     private synchronized CurrentClientRoute parkCommandsAndScheduleReconnect(CurrentClientRoute old,
             @Nullable AbstractRedisClient client) {
@@ -162,11 +137,9 @@ final class ClientSwitchingConnections implements Connections {
         placeholder.server().forgetFailure();
         route = next;
         ClientConnections last = lastOpened;
-        // Move to the timer thread before closing the old connections and opening the new ones, because the caller may
-        // be inside one of the library's synchronized blocks.
+        // The rest runs on the timer, because the caller may hold one of the library's monitors.
         TimeSource.SYSTEM.schedule(() -> {
-            // The old connections are closed first, so that none of their replies arrives after a reply on the new
-            // connections.
+            // The old connections close first, so that none of their replies arrives after a reply on the new ones.
             Mono<Void> closing = old.connections == placeholder ? Mono.empty()
                     : awaitWithinGracePeriod(last.closeAndShutDownClient());
             closing.subscribe(null, null, () -> connectOrAwaitClient(next));
@@ -184,8 +157,8 @@ final class ClientSwitchingConnections implements Connections {
 
     private Mono<?> pollForClientThenReconnect(CurrentClientRoute waiting) {
         return sourceClient.doOnError(cause -> rememberLastConnectFailure(waiting, cause))
-                // Keep asking for the Lettuce client. Ask again soon if the connection factory is merely stopped. Wait
-                // longer after any other failure, such as a bean that cannot be created.
+                // A stopped factory is asked again sooner than after another failure, such as a bean that cannot be
+                // created.
                 .retryWhen(Retry.from(failures -> failures.concatMap(failed ->
                         TimeSource.SYSTEM.delay(failed.failure() instanceof ConnectFailures.NoClientException
                                 ? RETRY_DELAY : GRACE_PERIOD))))
@@ -194,15 +167,12 @@ final class ClientSwitchingConnections implements Connections {
 
     private Mono<?> connectWithRetries(CurrentClientRoute next, AbstractRedisClient origin) {
         return Mono.defer(() -> {
-            // Give up connecting if the application has shut down its Lettuce client. This call is made for its side
-            // effect: if the client is shut down, it changes the field "route". The next statement sees that change and
-            // completes empty.
+            // This call changes the route if the client has been shut down, which ends the retries.
             currentConnections();
             return route != next ? Mono.<ClientConnections>empty() : RedisEndpointConnector.closeIfCancelled(
                     unwanted -> unwanted.closeAndShutDownClient().subscribe(), null, () -> opener.apply(origin));
         })
-                // Store or close the new connections before they reach retryWhen. That operator can drop a value, and
-                // dropped connections would stay open forever.
+                // This must precede retryWhen, which can drop a value and so leave the connections open forever.
                 .doOnNext(fresh -> adoptOrCloseNewConnections(next, fresh))
                 .doOnError(cause -> rememberLastConnectFailure(next, cause))
                 .retryWhen(new FailedFeatureRetryBackoff(TimeSource.SYSTEM, RETRY_DELAY, GRACE_PERIOD).asRetrySpec());

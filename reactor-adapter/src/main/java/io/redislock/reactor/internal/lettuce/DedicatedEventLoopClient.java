@@ -25,13 +25,12 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 
 /**
- * A Lettuce client with the settings of the application's client (its <i>origin</i>), but with event loops of its own.
- * It is shut down together with the origin, or earlier.
+ * A Lettuce client with the settings of the application's standalone or Cluster client (its <i>origin</i>), but with
+ * event loops of its own. It is shut down together with the origin, or earlier.
  *
- * <p>Separate event loops prevent a deadlock. The work under a lock starts on the event loop that has read the reply to
- * the acquisition, and may block there: Spring blocks while it opens a Redis connection at its first use, and in some
- * cache operations. With shared event loops, Spring's connection could be assigned to the very loop that is blocked
- * waiting for it.
+ * <p>Separate event loops prevent a deadlock. The work starts on the event loop that has read the attempt's reply, and
+ * may block there: Spring blocks while it opens a Redis connection at its first use, and in some cache operations. With
+ * shared event loops, Spring's connection could be assigned to the very loop that is blocked waiting for it.
  *
  * <p>The timer, the executors and all other resources remain the origin's, and this client never shuts them down. The
  * URI, the options and the command listeners are shared with the origin too, so a new connection gets their current
@@ -59,18 +58,10 @@ final class DedicatedEventLoopClient extends OptionsMirroringClient {
                 .orElseGet(List::of);
     }
 
-    /**
-     * Creates a client that has the settings of the application's client but its own event loops, and is shut down when
-     * the application's client is.
-     *
-     * @param origin the application's client, either standalone or for a Cluster
-     */
     static RedisClient of(AbstractRedisClient origin) {
         DedicatedEventLoopClient derived = new DedicatedEventLoopClient(origin);
         derived.closedWithOrigin.add(derived.shutdownHook);
-        // The new client now has a hook that shuts it down together with the application's client. But if the
-        // application's client has already been shut down, that hook will never run. In that case, shut the new client
-        // down here.
+        // The hook never runs if the origin is shut down already.
         if (HiddenField.shutdownOf(origin).getAsBoolean()) {
             derived.shutdownAsync();
         }
@@ -88,12 +79,10 @@ final class DedicatedEventLoopClient extends OptionsMirroringClient {
                         Math.max(DefaultClientResources.MIN_IO_THREADS, originResources.ioThreadPoolSize()),
                         THREAD_FACTORY_PROVIDER))
                 .nettyCustomizer(new NettyChannelRegistry(originResources.nettyCustomizer()))
-                // The new resources reuse the application's Netty timer. If the timer were only inherited through
-                // mutate(), Lettuce could treat it as its own and start it. That throws if the application has already
-                // stopped the timer. Lettuce does not start a timer that is passed explicitly.
+                // Lettuce could start a timer that is only inherited through mutate(), which throws if the application
+                // has stopped that timer. It does not start one that is passed explicitly.
                 .timer(originResources.timer())
-                // Turn off latency events for the new client. It shares its latency recorder with the application's
-                // client, which already publishes these events. A second publisher would be redundant.
+                // The origin already publishes the events of the shared latency recorder.
                 .commandLatencyPublisherOptions(DefaultEventPublisherOptions.disabled());
         return builder instanceof DefaultClientResources.Builder defaultBuilder
                 ? new BorrowedClientResources(defaultBuilder) : builder.build();
@@ -111,16 +100,13 @@ final class DedicatedEventLoopClient extends OptionsMirroringClient {
         return super.initializeChannelAsync(connectionBuilder);
     }
 
-    /**
-     * Shuts down this client and its event loops, which nothing else uses. Repeated calls are harmless, and each
-     * returned future completes when the shutdown has finished.
-     */
+    /** Repeated calls are harmless, and each returned future completes when the shutdown has finished. */
     @Override
     public CompletableFuture<Void> shutdownAsync(long quietPeriod, long timeout, TimeUnit unit) {
         if (shutdownStarted.compareAndSet(false, true)) {
             closedWithOrigin.remove(shutdownHook);
-            // Keep Lettuce from closing the channels. It would use the executors of the application's client, which may
-            // already be shut down. The event loops close the channels anyway when they shut down.
+            // Lettuce would close the channels on the origin's executors, which may be shut down already. The event
+            // loops close them anyway when they shut down.
             channels.clear();
             super.shutdownAsync(quietPeriod, timeout, unit).whenComplete((done, failure) -> {
                 // A concurrent attempt to connect may have started new event loops. Stop them too, and prevent any
@@ -132,7 +118,7 @@ final class DedicatedEventLoopClient extends OptionsMirroringClient {
         return shutdownCompleted.copy();
     }
 
-    /** Client resources that mostly belong to the application's client, and so are never shut down as a whole. */
+    /** These resources mostly belong to the origin, and so are never shut down as a whole. */
     private static final class BorrowedClientResources extends DefaultClientResources {
 
         BorrowedClientResources(DefaultClientResources.Builder builder) {

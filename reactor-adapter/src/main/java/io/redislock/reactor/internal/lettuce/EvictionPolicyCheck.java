@@ -16,49 +16,38 @@ import reactor.core.publisher.Flux;
  * Warns if Redis may evict locks when its memory is full, as many managed services do by default.
  *
  * <p>The check is only advice, so it runs once, in the background, and any failure is ignored. It calls Lettuce
- * directly on an open connection. If it were sent like a lock command ({@code StoreCall}), an error or a missing reply
- * would make the library try to replace the connection.
+ * directly, because an error or a missing reply to a {@code StoreCall} could start replacing the connection.
  */
 public final class EvictionPolicyCheck {
 
     /**
-     * The script that runs {@code INFO memory}. Twemproxy closes a connection that sends INFO directly, so the command
-     * is wrapped in a script, which is sent with a key.
-     *
-     * <p>The script first checks that the ACL allows INFO, if the server supports that check. The basic ACL in this
-     * library's manual does not allow it, and a denied command would leave an entry in the ACL LOG.
+     * INFO is wrapped in a script that is sent with a key, because Twemproxy closes a connection that sends it
+     * directly. The script first checks the ACL where the server can, because the manual's basic ACL denies INFO, and a
+     * denied command would leave an entry in the ACL LOG.
      */
     private static final String READ_MEMORY_SETTINGS_SCRIPT = """
             if redis.acl_check_cmd and not redis.acl_check_cmd('INFO', 'memory') then return '' end
             return redis.call('INFO', 'memory')""";
 
     /**
-     * The first line of a script that declares itself read-only. A server that has paused writes for a failover holds
-     * back any script without this line, and with it the later commands on the connection, such as the health check's.
-     * Redis before 7.0 cannot compile this line.
+     * A server that has paused writes for a failover holds back any script without this first line, and with it the
+     * later commands on the connection, such as the health check's. Redis before 7.0 cannot compile this line.
      */
     private static final String NO_WRITES = "#!lua flags=no-writes\n";
 
     private static final Pattern MEMORY_LIMIT = Pattern.compile("^maxmemory:[1-9]", Pattern.MULTILINE);
     private static final Pattern POLICY = Pattern.compile("^maxmemory_policy:([\\w-]+)", Pattern.MULTILINE);
 
-    /**
-     * A separate logger for the eviction warning, so that operators can turn it off and still see the warnings about
-     * outages.
-     */
+    /** The logger is separate, so that operators can turn it off and still see the warnings about outages. */
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.EvictionPolicy");
 
     private EvictionPolicyCheck() {
     }
 
     /**
-     * Reads the eviction policy of one Redis server in the background, and logs a warning if that server may evict
-     * locks.
+     * Checks the first candidate that is connected. Only a Redlock has several.
      *
-     * @param candidates the connections to each independent Redis that stores locks; only a Redlock has several. The
-     *     first Redis that is connected is checked.
-     * @param unusedKey a key that routes the query: on a Cluster, the master of this key is checked. The key is neither
-     *     read nor written.
+     * @param unusedKey chooses the master on a Cluster, and is neither read nor written
      */
     public static void start(List<Connections> candidates, String unusedKey) {
         Flux.fromIterable(candidates)
@@ -70,10 +59,7 @@ public final class EvictionPolicyCheck {
                 .subscribe(EvictionPolicyCheck::warnIfEvicting);
     }
 
-    /**
-     * Emits the memory section of INFO, or nothing if there is no connection. The command is cancelled when the socket
-     * breaks, so that Lettuce does not send it again after a reconnect.
-     */
+    /** The command is cancelled when the session ends, so that Lettuce does not send it again after a reconnect. */
     private static Flux<String> readMemorySettings(PrimaryConnection server, String unusedKey) {
         StatefulRedisConnection<String, String> connection = server.connection();
         if (connection == null) {

@@ -19,13 +19,16 @@ import reactor.core.publisher.Mono;
 /**
  * Reads locks for {@code inspect}, and reads and writes holder notes: separate keys that say which instance holds a
  * lock, and since when. It uses only commands that locks need anyway, each on a single key.
+ *
+ * <p>Reading an absent key leaks memory in Redis, because tracking remembers each key that was read until its next
+ * write. The scripts for owners and notes therefore write to a key that is absent.
  */
 record LettuceInspectionStore(Connections connections) implements InspectionStore {
 
     /**
-     * The script that returns a lock's remaining milliseconds, a space and its value, or nil if the key is absent. It
-     * tolerates a key that is not a string and truncates the value at 64 KB, because the key may be another library's
-     * lock. This library's longest value, a list of leases, has 48 KB.
+     * Returns a lock's remaining milliseconds, a space and its value, or nil if the key is absent. The script tolerates
+     * a key that is not a string and truncates the value at 64 KB, because the key may be another library's lock. This
+     * library's longest value, a list of leases, has 48 KB.
      */
     private static final String READ_LOCK_SCRIPT = """
             local life = redis.call('PTTL', KEYS[1])
@@ -34,20 +37,14 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
             return string.format('%.0f ', life) .. (type(value) == 'string' and string.sub(value, 1, 65536) or '')""";
 
     /**
-     * The prefix that marks a reply of {@link #READ_OWNERS_SCRIPT} as possibly outdated, because it comes from a server
-     * that rejects writes. Such a server may be a replica that lags behind the primary.
-     *
-     * <p>The script uses this prefix instead of replying with an error such as READONLY. That error would make the
-     * library treat the server as unreachable, so {@code inspect} and the health check would fail too.
+     * Marks a reply of {@link #READ_OWNERS_SCRIPT} from a server that rejects writes. An error such as READONLY would
+     * make the library treat the server as unreachable, so {@code inspect} and the health check would fail too.
      */
     private static final String READ_ONLY_PREFIX = "read-only:";
 
     /**
-     * The script that returns a lock's remaining milliseconds and its value, or nil if the key is absent.
-     *
-     * <p>The script first tests for an absent key with {@code SET NX}, and undoes a successful write with {@code DEL}.
-     * Reading an absent key would leak memory in Redis, because client tracking remembers each key that was read until
-     * its next write. This matters here because the script may run for thousands of keys, most of them absent.
+     * Replies like {@link #READ_LOCK_SCRIPT}, but tests for an absent key with {@code SET NX} instead of reading it,
+     * because the script may run for thousands of keys, most of them absent.
      */
     private static final String READ_OWNERS_SCRIPT = """
             local taken = redis.pcall('SET', KEYS[1], '', 'NX', 'PX', 1)
@@ -58,14 +55,7 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
             end
             return read()""".formatted(READ_LOCK_SCRIPT, READ_ONLY_PREFIX);
 
-    /**
-     * The script that reads a holder note. A note is a separate key beside the lock's key, and says which application
-     * instance holds the lock. Briefly held locks have no note.
-     *
-     * <p>Redis's client tracking remembers the name of every key that was read, until that key is next written. Reading
-     * an absent note would therefore leak memory in Redis. So if the note is absent, the script writes an empty one
-     * that expires at once.
-     */
+    /** A note is often absent, because briefly held locks have none. */
     private static final String READ_NOTE_SCRIPT = """
             local note = redis.call('GET', KEYS[1])
             if not note then redis.pcall('SET', KEYS[1], '', 'PX', 1) end
@@ -77,12 +67,8 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
     }
 
     /**
-     * Emits the values that identify a lock's current holders in Redis. Implements {@link LockStore#owners}.
-     *
-     * <p>A read-only server may be a lagging replica, so it cannot prove that a holder is gone. If such a server has
-     * none of the {@code sought} values, the {@code Mono} completes empty, which means "unknown".
-     *
-     * @param sought the values of the holders that the caller is looking for
+     * Implements {@link LockStore#owners}. A read-only server may be a lagging replica, so it cannot prove that a
+     * holder is gone. If it has none of the {@code sought} owner values, nothing is emitted, which means "unknown".
      */
     Mono<Set<String>> readCurrentLockHolders(LockKey key, Set<String> sought, Duration timeout) {
         return runReadScript(READ_OWNERS_SCRIPT, key, timeout).mapNotNull(reply -> {
@@ -93,7 +79,6 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
         });
     }
 
-    /** Emits the reply of the script, with an empty string in place of nil. */
     private Mono<String> runReadScript(String script, LockKey key, Duration timeout) {
         return sendRequest(StoreRequest.eval(script, key.onTheWire()), false, timeout).map(reply -> reply.orElse(""));
     }
@@ -119,10 +104,7 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
                 : sendRequest(StoreRequest.set(note, text, Long.toString(lifeMillis)), true, timeout).then();
     }
 
-    /**
-     * Returns the name of the key that says which instance holds a lock (the holder note). That key is in the lock's
-     * Cluster slot, so that it can be read whenever the lock can.
-     */
+    /** The note is in the lock's Cluster slot, so that it can be read whenever the lock can. */
     private String noteKey(LockKey key, String owner) {
         return connections.inSlotOf(key.onTheWire(), HolderNote.noteKeyFor(key, owner));
     }

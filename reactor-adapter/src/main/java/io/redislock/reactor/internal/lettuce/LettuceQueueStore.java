@@ -16,10 +16,10 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
 /**
- * The Redis commands for the queue of processes that wait for one lock. On a Cluster, the queue's keys are in the
- * lock's slot. The queue uses only commands that locks need anyway, each on a single key.
+ * The Redis commands for one lock's queue. On a Cluster, the queue's keys are in the lock's slot. The queue uses only
+ * commands that locks need anyway, each on a single key.
  *
- * @param pubSub announces changes on a server without client tracking; {@code null} where tracking works
+ * @param pubSub announces changes on a server without tracking; {@code null} where tracking works
  */
 record LettuceQueueStore(Connections connections, String lockKey, @Nullable PubSubNotifyingCommandRunner pubSub,
         ContextView context)
@@ -28,11 +28,8 @@ record LettuceQueueStore(Connections connections, String lockKey, @Nullable PubS
     private static final String KEY_LIFETIME_MILLIS = Long.toString(KEY_LIFETIME.toMillis());
     private static final String SET_SCRIPT = "redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2]) return 1";
     /**
-     * The script that replaces a key's value if the key has the expected value. An empty new value deletes the key.
-     *
-     * <p>The script's GET makes Redis remember the key's name for client tracking, until the key is next written. An
-     * absent key may never be written again, so the remembered name would leak memory. The script therefore sets an
-     * absent key and deletes it at once, which makes Redis forget the name.
+     * An empty new value deletes the key. An absent key is set and deleted at once, because tracking would otherwise
+     * remember its name from the GET until a write that may never come, which leaks memory in Redis.
      */
     private static final String COMPARE_AND_SET_SCRIPT = """
             local held = redis.call('GET', KEYS[1])
@@ -85,12 +82,8 @@ record LettuceQueueStore(Connections connections, String lockKey, @Nullable PubS
     }
 
     /**
-     * Returns the name in Redis for a key of the queue in which processes wait for a lock. The name gets the suffix
-     * {@code :pubsub} if this process learns of key changes through Pub/Sub instead of client tracking. Such processes
-     * thus form a separate queue.
-     *
-     * <p>A mixed queue would get stuck. A process that uses client tracking publishes no messages, so it would not wake
-     * a Pub/Sub process that waits behind it.
+     * Processes that use Pub/Sub form a separate queue. A mixed queue would get stuck, because a process that uses
+     * tracking publishes nothing, and so would not wake a Pub/Sub process behind it.
      */
     private String queueKeyInLockSlot(String key) {
         return connections.inSlotOf(lockKey, pubSub == null ? key : key + ":pubsub");

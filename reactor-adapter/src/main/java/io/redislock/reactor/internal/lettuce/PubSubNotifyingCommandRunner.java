@@ -16,18 +16,11 @@ import java.util.function.Predicate;
 import reactor.core.publisher.Mono;
 
 /**
- * Adds Pub/Sub to the lock commands on a server without client tracking. A command that may unblock a waiter also
- * publishes a message, and a waiter that finds a key busy subscribes to the key's channel.
+ * Adds Pub/Sub to the lock commands on a server without tracking. A command that may unblock a waiter also publishes a
+ * message, and a waiter that finds a key busy subscribes to the key's channel.
  */
 record PubSubNotifyingCommandRunner(Connections connections) {
 
-    /**
-     * Runs a script whose change may unblock a waiter, such as a release, and publishes a message if the script has
-     * made that change.
-     *
-     * @param withoutPublishing makes the same change without a message. It is used while publishing is off, or if the
-     *     server rejects the publishing script.
-     */
     Mono<Answer<OwnedReply>> runPublishingScript(String script, String key, String[] values, Duration timeout,
             Mono<Answer<OwnedReply>> withoutPublishing) {
         return runPublishingScript(script, key, values, ReplyType.INTEGER,
@@ -35,17 +28,11 @@ record PubSubNotifyingCommandRunner(Connections connections) {
     }
 
     /**
-     * Runs a Lua script that changes a key, and notifies the processes that wait for that key through Pub/Sub.
+     * Runs a script, and publishes a message if the script has made its change.
      *
-     * <p>In these cases, {@code withoutPublishing} makes the change instead:
-     * <ul>
-     * <li>Redis's client tracking is in use. It already notifies the waiting processes, so no message is needed.
-     * <li>Publishing is switched off, for example because the ACL has denied it.
-     * <li>The server rejects the script with an error that may mean that scripts must not publish.
-     * </ul>
-     *
-     * @param call sends the script's request and parses the reply
-     * @param withoutPublishing makes the same change to the key, but publishes no message
+     * @param withoutPublishing makes the same change without a message. It is used where tracking works, while
+     *     publishing is off (for example, because the ACL has denied it), and after an error that may mean that scripts
+     *     must not publish.
      */
     <R, T> Mono<Answer<T>> runPublishingScript(String script, String key, String[] values, ReplyType<R> output,
             Function<StoreRequest<R>, Mono<Answer<T>>> call, Mono<Answer<T>> withoutPublishing) {
@@ -64,9 +51,8 @@ record PubSubNotifyingCommandRunner(Connections connections) {
     }
 
     /**
-     * Sends a fallback command that makes the same change as a command that has failed. If the failed command may have
-     * run, the fallback's answer is marked as resent. That warns the caller that the change may have been made already:
-     * for example, a release may find its key gone because the first command deleted it.
+     * If the first command's outcome is unknown, the fallback's answer is marked as resent, because the change may have
+     * been made already: a release may find its key gone because the first command deleted it.
      */
     private static <T> Mono<Answer<T>> fallBackAndMarkIfResent(StoreFailure first, Mono<Answer<T>> second) {
         return !first.outcomeUnknown() ? second : second.map(Answer::asResent).onErrorMap(StoreFailure.class,

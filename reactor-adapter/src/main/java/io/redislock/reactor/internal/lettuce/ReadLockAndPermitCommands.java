@@ -21,18 +21,14 @@ import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
-/**
- * Sends the commands for read locks and permits. Each command is one operation of the script {@link LockScript#SHARED}.
- */
+/** Sends the commands for shared keys. Each is one operation of the script {@link LockScript#SHARED}. */
 record ReadLockAndPermitCommands(Connections connections, PubSubNotifyingCommandRunner notifications)
         implements SharedKeyBatchStore {
 
     /**
-     * Tries to acquire a read lock or a permit for each of the given owner values. An owner value identifies one
-     * holder.
+     * Tries to acquire a lease for each owner value.
      *
-     * @param owners one or more owner values, concatenated. They have a fixed length, so they need no separator. If
-     *     {@code fencing} is given, there must be only one.
+     * @param owners owner values of a fixed length, concatenated; only one if {@code fencing} is given
      */
     Mono<Answer<AcquireReply>> acquire(LockKey key, String owners, Duration expiry, @Nullable Fencing fencing,
             Duration timeout) {
@@ -52,10 +48,7 @@ record ReadLockAndPermitCommands(Connections connections, PubSubNotifyingCommand
                 timeout).as(operation.equals("take") ? Purpose.ACQUISITION : Purpose.OTHER);
     }
 
-    /**
-     * Runs an operation that may end a lease sooner than waiters expect, such as a release. On a server without client
-     * tracking, the script also publishes a message to wake the waiters.
-     */
+    /** Runs an operation that may end a lease sooner than waiters expect, such as a release. */
     Mono<Answer<OwnedReply>> runLeaseScriptAndPublish(String operation, LockKey key, String owner, Duration expiry,
             Duration timeout) {
         return notifications.runPublishingScript(LockScript.SHARED.source(), key.onTheWire(),

@@ -19,33 +19,22 @@ import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
 
 /**
- * Opens the library's connections to Redis when the application may replace its Lettuce client at runtime. An
- * {@link ApplicationRedisClientSource} supplies the application's current client. The Spring Boot starter uses this
- * class, so that the locks survive a restart of the connection factory.
- *
- * <p>The connections are opened by a {@link DedicatedEventLoopClient}, a copy of the application's client with its own
- * event loops. When the application shuts its client down, the copy is shut down too.
- * {@link ClientSwitchingConnections} then polls the source for a new client, on a thread that may block.
- *
- * <p>{@link ConnectAttempt} makes sure that every attempt to connect ends, even if Lettuce never reports an outcome.
+ * Opens {@link ClientSwitchingConnections}, so that the starter's locks survive a restart of the connection factory.
+ * For each client that the {@link ApplicationRedisClientSource} supplies, a {@link DedicatedEventLoopClient} opens the
+ * connections.
  */
 public final class ReplaceableClientConnector extends OwnConnections {
 
     private final ApplicationRedisClientSource source;
     private final BiFunction<AbstractRedisClient, RedisClient, OwnConnections> connectorFactory;
-    /**
-     * The last Lettuce client that {@code source} returned and that was not shut down at the time. Initially, it is the
-     * client that was given to the constructor.
-     */
+    /** The last running client that the source has returned, or else the one that the constructor was given. */
     private volatile AbstractRedisClient latestClient;
 
     /**
-     * Creates this object without connecting to Redis.
+     * Creates the connector without connecting.
      *
-     * @param first a Lettuce client from {@code source}. Its options are assumed to apply to later clients too.
-     * @param connectorFactory returns an object that opens connections to Redis, and may block. The first argument is
-     *     the application's current client. The second is the client to connect with, which has the same settings but
-     *     separate event loops.
+     * @param first a client from {@code source}, whose options are assumed to apply to later clients too
+     * @param connectorFactory takes the application's client and the derived client to connect with, and may block
      */
     public ReplaceableClientConnector(AbstractRedisClient first, ApplicationRedisClientSource source,
             BiFunction<AbstractRedisClient, RedisClient, OwnConnections> connectorFactory) {
@@ -83,11 +72,7 @@ public final class ReplaceableClientConnector extends OwnConnections {
                         .doOnError(failure -> derivedClient.shutdownAsync()));
     }
 
-    /**
-     * Returns a scheduler that runs tasks on the Lettuce client's executors, or {@code null} if the client's option
-     * {@code publishOnScheduler} is off. The scheduler always uses the most recent client, because the executors of an
-     * earlier client may have been shut down.
-     */
+    /** The scheduler always uses the latest client, because an earlier one's executors may have been shut down. */
     @Override
     public @Nullable Scheduler signalScheduler() {
         return !latestClient.getOptions().isPublishOnScheduler() ? null : Schedulers.fromExecutor(signal -> {
