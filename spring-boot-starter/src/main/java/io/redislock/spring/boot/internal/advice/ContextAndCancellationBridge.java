@@ -20,15 +20,12 @@ import reactor.util.context.ContextView;
 
 /**
  * Passes the Reactor context and the cancellation from the lock advice to a {@code @Locked} method, bypassing the
- * advice in between.
+ * advice in between, which may drop both. For example, {@code @Cacheable} subscribes to a method's {@code Flux}
+ * separately, so the method would keep running after its lock has been released.
  *
- * <p>The advice in between may drop both. For example, {@code @Cacheable} subscribes to a method's {@code Flux}
- * separately, and forwards neither the context nor a cancellation. The method would then keep running after its lock
- * has been released.
- *
- * <p>The bridge therefore has two ends. The lock advice calls {@link #proceedWithBridge}, which captures the context
- * and watches for the cancellation. {@link #INNER_INTERCEPTOR} comes after the other advice in the chain, and applies
- * both to the method.
+ * <p>The bridge has two ends. {@link #proceedWithBridge} captures the context and watches for the end of the
+ * subscription. {@link #INNER_INTERCEPTOR} comes after the other advice, and gives the method that context and cancels
+ * it at that end.
  *
  * <pre>
  *   lock advice --- proceedWithBridge() --- cache advice --- INNER_INTERCEPTOR --- method
@@ -40,16 +37,8 @@ import reactor.util.context.ContextView;
  */
 public final class ContextAndCancellationBridge {
 
-    /**
-     * An interceptor that gives the method the Reactor context of the enclosing lock or transaction. It also cancels
-     * the method when that lock or transaction ends.
-     *
-     * <p>Advice such as {@code @Cacheable} may drop both the context and the cancellation. So this interceptor sits
-     * between that advice and the method.
-     */
     public static final MethodInterceptor INNER_INTERCEPTOR = call ->
-            // This interceptor needs the caller's Reactor context and cancellation, which only the library's own
-            // invocation class carries. So it must not be used with Spring's plain invocations.
+            // This interceptor must not be used with Spring's plain invocations, which carry no bridge.
             ((RepeatableInvocation) call).contextAndCancellationBridge()
             .proceedUnlessEnded(call);
 
@@ -63,15 +52,7 @@ public final class ContextAndCancellationBridge {
         this.scope = WorkScope.current(context);
     }
 
-    /**
-     * Runs the rest of the advice chain and the method. The lock advice and the transaction advice call this to
-     * proceed.
-     *
-     * <p>The method gets the subscriber's Reactor context, and is cancelled when the subscription ends. This works even
-     * if advice in between, such as {@code @Cacheable}, passes on neither the context nor a cancellation.
-     *
-     * @param rest a function that receives a copy of the invocation, proceeds with it, and returns the result
-     */
+    /** Runs the rest of the advice chain and the method, by passing a copy of the invocation to {@code rest}. */
     public static Publisher<Object> proceedWithBridge(
             ProxyMethodInvocation invocation, Function<MethodInvocation, Publisher<Object>> rest) {
         if (!(invocation instanceof RepeatableInvocation repeatable
@@ -82,15 +63,12 @@ public final class ContextAndCancellationBridge {
             ContextAndCancellationBridge bridge = new ContextAndCancellationBridge(context);
             return Flux.defer(() -> rest.apply(repeatable.withContextAndCancellationBridge(bridge)))
                     .doOnTerminate(bridge::markEndedAndCancelMethod)
-                    // The intercepted method may fail with an error that Reactor considers fatal, such as a
-                    // LinkageError. If the subscriber of doOnTerminate is a ConditionalSubscriber, doOnTerminate
-                    // rethrows that error, and onError is never called. hide() puts a plain subscriber in between, so
-                    // that the error reaches onError.
+                    // doOnTerminate rethrows a fatal error, such as a LinkageError, if its subscriber is a
+                    // ConditionalSubscriber. hide() puts a plain subscriber in between, so that the error reaches
+                    // onError.
                     .hide()
-                    // When the caller cancels, advice such as @Cacheable may not forward the cancel to the intercepted
-                    // method. So stop the method directly. Stopping it sends an error to that advice. doFinally runs
-                    // after the advice has received the cancel. doOnCancel would run earlier, so the advice would get
-                    // the error first and see a failed call instead of a cancelled one.
+                    // Stopping the method sends an error to the advice in between. doOnCancel would run before that
+                    // advice has received the cancel, so the advice would see a failed call instead of a cancelled one.
                     .doFinally(signal -> bridge.markEndedAndCancelMethod())
                     .contextWrite(inner -> inner.put(ContextAndCancellationBridge.class, bridge));
         });
@@ -120,9 +98,8 @@ public final class ContextAndCancellationBridge {
         return new Flux<>() {
             @Override
             public void subscribe(CoreSubscriber<? super Object> actual) {
-                // A cache may store this publisher and return it to a later call, after the original call has ended.
-                // Subscribing again runs the application's reactive code again, now under the later call's lock or
-                // transaction. So use the later call's Reactor context and cancellation instead of the original call's.
+                // A cache may store this publisher, and return it to a later call after the original call has ended.
+                // The application's code then runs again, under the later call's lock or transaction.
                 ContextAndCancellationBridge laterBridge = ended
                         ? actual.currentContext().getOrDefault(ContextAndCancellationBridge.class, null) : null;
                 (laterBridge == null ? ContextAndCancellationBridge.this : laterBridge)
@@ -135,8 +112,7 @@ public final class ContextAndCancellationBridge {
         Disposable hold = deferLockRelease();
         try {
             (ended ? Flux.empty() : Flux.from(method).takeUntilOther(endSignal.asMono()))
-                    // If the method was cancelled because its lock or transaction ended, signal an error. If the stream
-                    // simply completed, a cache would store the elements emitted so far as the whole result.
+                    // If a cancelled method completed, a cache would store its partial result as the whole.
                     .concatWith(Mono.defer(() -> ended ? Mono.error(newCallEndedException()) : Mono.empty()))
                     .contextWrite(adviceContext -> adviceContext.hasKey(ContextAndCancellationBridge.class)
                             ? adviceContext

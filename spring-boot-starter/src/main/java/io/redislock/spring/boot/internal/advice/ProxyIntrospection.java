@@ -50,7 +50,6 @@ public final class ProxyIntrospection {
         return layers;
     }
 
-    /** Returns the advisors and the target source of a Spring AOP proxy, or {@code null} for any other object. */
     public static @Nullable AdvisedSupport findProxyConfiguration(Object bean) {
         // JDK proxies are tested first, because a JDK proxy also implements CGLIB's Factory if its target does.
         if (bean instanceof Proxy) {
@@ -114,10 +113,6 @@ public final class ProxyIntrospection {
         return layers.stream().anyMatch(outer -> outer == layer);
     }
 
-    /**
-     * Returns the private field in which the invocation handler of a Spring interface proxy keeps the proxy's
-     * configuration. Reflection is the only way to reach that configuration.
-     */
     private static Field findConfigurationField() {
         Field field = Objects.requireNonNull(ReflectionUtils.findField(SPRING_INVOCATION_HANDLER_CLASS, null,
                 AdvisedSupport.class));
@@ -125,7 +120,6 @@ public final class ProxyIntrospection {
         return field;
     }
 
-    /** Registers the reflection hint that a native image needs to read the configuration of interface proxies. */
     public static final class NativeImageHints implements RuntimeHintsRegistrar {
 
         @Override

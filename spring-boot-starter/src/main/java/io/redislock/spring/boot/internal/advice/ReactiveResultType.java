@@ -12,16 +12,10 @@ import org.springframework.core.ReactiveAdapterRegistry;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
-/**
- * The reactive type of an intercepted method's result, such as {@code Mono}, {@code Flux} or Kotlin's {@code Flow}.
- * Converts such results to publishers and back.
- */
+/** The reactive type of an intercepted method's result, such as {@code Mono}, {@code Flux} or Kotlin's {@code Flow}. */
 public record ReactiveResultType(ReactiveAdapter adapter) {
 
-    /**
-     * Returns the reactive type of the result that a method has returned. Returns {@code null} unless that type is lazy
-     * (it does nothing until it is subscribed to) and can be created from a publisher.
-     */
+    /** Returns {@code null} unless the type does nothing until subscribed to, and can be created from a publisher. */
     public static @Nullable ReactiveResultType findIfLazyReactiveType(Method method, @Nullable Object result) {
         Class<?> type = method.getReturnType();
         // Spring presents the result of a suspending function to advice as a Mono or a Flux.
@@ -33,7 +27,6 @@ public record ReactiveResultType(ReactiveAdapter adapter) {
                 && type.isInstance(result) ? new ReactiveResultType(adapter) : null;
     }
 
-    /** Returns whether the method is a suspending function, or has a return type with a Spring reactive adapter. */
     public static boolean mayReturnReactiveType(Method method) {
         return KotlinDetector.isSuspendingFunction(method)
                 || ReactiveAdapterRegistry.getSharedInstance().getAdapter(method.getReturnType()) != null;
@@ -50,10 +43,7 @@ public record ReactiveResultType(ReactiveAdapter adapter) {
         return adapter.fromPublisher(adapter.isMultiValue() ? source : toMono(source));
     }
 
-    /**
-     * Converts a publisher of at most one value to a {@code Mono}. Unlike {@code Mono.from}, the result waits for the
-     * source to complete instead of cancelling the source after its value.
-     */
+    /** Unlike {@code Mono.from}, this waits for the source to complete instead of cancelling it after its value. */
     public static Mono<Object> toMono(Publisher<Object> source) {
         return source instanceof Mono<Object> mono ? mono : Flux.from(source).singleOrEmpty();
     }

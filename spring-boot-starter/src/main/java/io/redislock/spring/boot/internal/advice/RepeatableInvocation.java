@@ -21,19 +21,9 @@ public final class RepeatableInvocation extends ReflectiveMethodInvocation {
 
     private @Nullable MethodInterceptor replacementJoinpoint;
     private @Nullable ContextAndCancellationBridge bridge;
-    /**
-     * Whether this object is a new clone whose next {@link #proceed} must run the next advice directly.
-     *
-     * <p>Normally {@code proceed()} clones the invocation and calls {@code proceed()} on the clone. The original thus
-     * keeps its position in the advice chain, and can proceed again. Without this flag, the clone would also clone
-     * itself, and the recursion would never end.
-     */
+    /** Whether this is a new clone, whose next {@link #proceed} must run the next advice instead of cloning again. */
     private boolean advancing;
 
-    /**
-     * Creates an invocation with the proxy, target, method and arguments of {@code call}, positioned at the start of
-     * {@code chain}.
-     */
     public RepeatableInvocation(ProxyMethodInvocation call, Class<?> targetClass, List<Object> chain) {
         super(call.getProxy(), call.getThis(), call.getMethod(), call.getArguments(), targetClass, chain);
     }
@@ -47,14 +37,10 @@ public final class RepeatableInvocation extends ReflectiveMethodInvocation {
         RepeatableInvocation next = (RepeatableInvocation) invocableClone(getArguments());
         next.advancing = true;
         // AspectJ advice reads the current invocation from a thread-local, which Spring sets only on the thread that
-        // called the proxy. This code may run on another thread, so it sets the thread-local to the new invocation.
+        // called the proxy. This code may run on another thread.
         return ExposeInvocationInterceptor.INSTANCE.invoke(next);
     }
 
-    /**
-     * Returns a copy of this invocation that, after the remaining advice, calls {@code replacement} instead of the
-     * target method.
-     */
     public RepeatableInvocation withTargetCallReplacedBy(MethodInterceptor replacement) {
         RepeatableInvocation copy = (RepeatableInvocation) invocableClone();
         copy.replacementJoinpoint = replacement;
