@@ -16,10 +16,8 @@ import org.springframework.aop.framework.AdvisedSupport;
 import org.springframework.aop.target.AbstractBeanFactoryBasedTargetSource;
 
 /**
- * A bean as its callers receive it: the nested proxies and the object inside them. Inspects the advice chains of those
- * proxies to decide whether a call to a method would be locked.
- *
- * @param layers the proxies and their target, outermost first; see {@link ProxyIntrospection#unwrapLayers}
+ * A bean as its callers receive it: the nested proxies, outermost first, and the object inside them. Their advice
+ * chains decide whether a call to a method would be locked.
  */
 record BeanProxyLayers(List<Object> layers) {
 
@@ -28,14 +26,10 @@ record BeanProxyLayers(List<Object> layers) {
         return layers.get(layers.size() - 1);
     }
 
-    /**
-     * Returns the reason why a call to this bean could run the annotated method of the class {@code owner} without its
-     * lock. The result is empty if every call would be locked.
-     */
     Optional<AuditViolation> findReasonMethodRunsUnlocked(Method annotatedMethod, Class<?> owner) {
         Object bean = layers.get(0);
-        // These are the methods of the bean through which a caller can reach the annotated method. There are none if an
-        // interface proxy does not expose the method, which then cannot be called at all.
+        // These are the methods through which a caller can reach the annotated method. There are none if an interface
+        // proxy does not expose the method, which then cannot be called at all.
         List<Method> entries = MethodReflection.allMethodsInHierarchy(bean.getClass()).stream()
                 .filter(method -> !method.isBridge()
                         && MethodReflection.haveSameImplementation(method, annotatedMethod, owner)).toList();
@@ -70,8 +64,8 @@ record BeanProxyLayers(List<Object> layers) {
     }
 
     /**
-     * Returns whether a proxy forwards its calls to another bean, as a scoped proxy does. The use of {@code @Locked} in
-     * the target bean is checked separately, when Spring creates the target.
+     * Returns whether a proxy forwards its calls to another bean, as a scoped proxy does. That bean is audited
+     * separately, when Spring creates it.
      */
     boolean delegatesToAnotherBean() {
         return proxyConfigurations()

@@ -21,20 +21,14 @@ import org.springframework.core.type.classreading.SimpleMetadataReaderFactory;
 import org.springframework.util.ClassUtils;
 
 /**
- * Lists every {@link Locked} annotation in a class and its supertypes, so that a startup check can verify that each one
- * takes effect. The scan deliberately does not use the lookup in {@link LockedAnnotationDeclaration}. The locking
- * advice uses that lookup, and the check must find the annotations that the advice misses.
+ * Lists every {@link Locked} annotation in a class and its supertypes. The scan deliberately does not use the lookup in
+ * {@link LockedAnnotationDeclaration}, because the audit must find the annotations that the advice misses.
  */
 final class LockedAnnotationScanner {
 
     private final Map<Class<?>, ScanResult> resultsByClass = new ConcurrentHashMap<>();
 
-    /**
-     * The {@code @Locked} annotations that were found in one class and its supertypes.
-     *
-     * @param methods the methods on which the annotation is written
-     * @param violations the annotations that no proxy could honor
-     */
+    /** The methods on which the annotation is written, and the annotations that no proxy could honor. */
     record ScanResult(List<Method> methods, List<AuditViolation> violations) {
 
         boolean isEmpty() {
@@ -42,11 +36,7 @@ final class LockedAnnotationScanner {
         }
     }
 
-    /**
-     * A reason why a {@code @Locked} annotation cannot work, with advice on how to fix it.
-     *
-     * @param location the name of the annotated method or class
-     */
+    /** A reason why the annotation on the method or class named by {@code location} cannot work. */
     record AuditViolation(String location, String cause, String remedy) {
 
         AuditViolation(Method method, String cause, String remedy) {
@@ -59,9 +49,8 @@ final class LockedAnnotationScanner {
     }
 
     /**
-     * Returns a violation if a method inherits different {@code @Locked} annotations from unrelated supertypes, such as
-     * two interfaces. Only one annotation is applied, but the callers of each supertype rely on the lock that it
-     * declares. There is no violation if the applied lock has all the keys of the others and is at least as strict.
+     * Finds a method that inherits different annotations from unrelated supertypes, such as two interfaces. One
+     * annotation is applied, but the callers of each supertype rely on the lock that it declares.
      */
     Optional<AuditViolation> findConflictingAnnotations(Class<?> type) {
         List<Method> all = scan(type).methods();
@@ -80,22 +69,12 @@ final class LockedAnnotationScanner {
     }
 
     /**
-     * Returns whether one {@code @Locked} annotation can stand in for all the {@code @Locked} annotations on a method.
-     * A method can have several, for example through composed annotations, but only one takes effect.
-     *
-     * <p>That one annotation must meet two conditions:
-     * <ul>
-     * <li>It lists all the keys of the others.
-     * <li>Its lock is exclusive, or of the same kind as theirs (a read lock, or the same number of permits). This
-     *     condition is waived if the annotation is written directly on {@code method}.
-     * </ul>
-     *
-     * @param applied the annotation that takes effect
+     * Returns whether the applied annotation can stand in for all those on a method. A method can have several, for
+     * example through composed annotations, but only one takes effect.
      */
     private static boolean coversAllLocksDeclaredOn(LockedAnnotationDeclaration applied, Method method) {
-        // A developer may write @Locked directly on the method to override the kind of lock (exclusive, read or
-        // permits) that a composed annotation declares. That difference is deliberate, so compare only the keys in this
-        // case.
+        // A @Locked written directly on the method may deliberately override the kind of lock (exclusive, read or
+        // permits) that a composed annotation declares.
         boolean direct = method.equals(applied.annotatedMethod()) && method.isAnnotationPresent(Locked.class);
         return findLockedAnnotations(method).stream().map(lock -> new LockedAnnotationDeclaration(method, method, lock))
                 .allMatch(requested -> applied.hasAllKeysOf(requested) && (direct || applied.isAsStrictAs(requested)));
@@ -113,9 +92,8 @@ final class LockedAnnotationScanner {
 
     private static void scanDeclaredMethods(Class<?> type, Class<?> bean, ScanResult found) {
         try {
-            // @Locked on a class locks nothing, so report it as a mistake. However, a class may carry a composed
-            // annotation for its other effects, and get @Locked only as a by-product. So report nothing if every
-            // reactive method has its own @Locked: then no such method is left unlocked.
+            // A class may carry a composed annotation for its other effects, and get @Locked only as a by-product. That
+            // is harmless if every reactive method has its own @Locked.
             if (!findLockedAnnotations(type).isEmpty() && !isEveryReactiveMethodLocked(type)) {
                 found.violations().add(new AuditViolation(type.getName(), "it is on the class, where it locks nothing",
                         "Move the annotation to each method that needs the lock."));
@@ -144,9 +122,6 @@ final class LockedAnnotationScanner {
         }
     }
 
-    /**
-     * Returns whether the class has {@code @Locked} methods, and every reactive instance method is among them.
-     */
     private static boolean isEveryReactiveMethodLocked(Class<?> type) {
         Collection<LockedAnnotationDeclaration> own = LockedAnnotationDeclaration.findAllIn(type).values();
         return !own.isEmpty() && MethodReflection.allMethodsInHierarchy(type).stream()
@@ -156,10 +131,7 @@ final class LockedAnnotationScanner {
                         MethodReflection.haveSameImplementation(lock.annotatedMethod(), method, type)));
     }
 
-    /**
-     * Returns the distinct {@code @Locked} annotations of a class or method, including those within composed
-     * annotations. The first in the list is the annotation that Spring's own lookup finds.
-     */
+    /** Includes composed annotations. The first in the list is the one that Spring's own lookup finds. */
     private static List<Locked> findLockedAnnotations(AnnotatedElement element) {
         return MergedAnnotations.from(element.getDeclaredAnnotations()).stream(Locked.class)
                 .map(MergedAnnotation::synthesize).distinct().toList();

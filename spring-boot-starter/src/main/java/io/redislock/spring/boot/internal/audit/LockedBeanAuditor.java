@@ -33,13 +33,12 @@ import org.springframework.context.event.ContextRefreshedEvent;
 import org.springframework.core.Ordered;
 
 /**
- * A post-processor that fails the creation of a bean that would run a {@link Locked} method without its lock. Cases
- * that may be intentional only log a warning; see {@link LockedBeanWarnings}.
+ * Fails the creation of a bean that would run a {@link Locked} method without its lock. Cases that may be intentional
+ * are left to {@link LockedBeanWarnings}.
  *
- * <p>With a lazy or pooled {@code TargetSourceCreator}, Spring creates a proxy's target objects separately. This
- * post-processor would see such a target without the proxy, and would wrongly reject the target as unlocked. The class
- * therefore implements the marker {@link AopInfrastructureBean}: Spring skips post-processors with that marker when it
- * creates those targets.
+ * <p>With a lazy or pooled {@code TargetSourceCreator}, Spring creates a proxy's targets separately. The auditor would
+ * see such a target without its proxy, and wrongly reject it. It therefore implements {@link AopInfrastructureBean},
+ * which makes Spring skip it for those targets.
  */
 public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostProcessor, SmartInitializingSingleton,
         ApplicationListener<ContextRefreshedEvent>, AopInfrastructureBean, Ordered {
@@ -50,28 +49,22 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
 
     private final LockedAnnotationScanner annotationScanner = new LockedAnnotationScanner();
     /**
-     * The original class of each bean with locked methods that is being created, by bean name. The class is recorded
-     * before initialization, because a post-processor may then hide the bean in a wrapper of another class.
+     * The classes of the beans with locked methods, by bean name. They are recorded before initialization, because a
+     * post-processor may then hide the bean in a wrapper of another class.
      */
     private final Map<String, Class<?>> originalClassesInCreation = new ConcurrentHashMap<>();
     /**
-     * The names of the beans that Spring has exposed early to resolve a circular reference. The proxy of such a bean is
-     * created at that point, and the later post-processor callbacks receive the unproxied object.
+     * The beans that Spring has exposed early to resolve a circular reference. The proxy of such a bean is created at
+     * that point, and the later callbacks receive the unproxied object.
      */
     private final Set<String> earlyExposedBeanNames = ConcurrentHashMap.newKeySet();
-    /**
-     * The beans with locked methods that have passed the audit during startup, by name. They are kept until all
-     * singletons exist, when the auditor checks that there is a {@code ReactiveRedisLocks} bean for them.
-     */
+    /** The beans that have passed the audit during startup, by name. They are kept until {@link #started}. */
     private final Map<String, AuditedBean> auditedBeans = new ConcurrentHashMap<>();
     private final ConfigurableListableBeanFactory beans;
     private final boolean enabled;
     private final LockedBeanWarnings beanWarnings;
     private volatile @Nullable Boolean locksActive;
-    /**
-     * Whether all singletons have been created. Before that, a missing {@code ReactiveRedisLocks} bean is not an error,
-     * because the bean may still be registered.
-     */
+    /** Whether all singletons exist. Until then, a missing locks bean may still be registered. */
     private volatile boolean started;
 
     private record AuditedBean(BeanProxyLayers bean, Method method) {
@@ -84,8 +77,8 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
     }
 
     /**
-     * Orders the auditor directly after the post-processors that create the proxy and install its advice chains, so
-     * that the auditor sees the proxy before another post-processor can wrap it.
+     * The auditor directly follows the post-processors that create the proxy and install its advice chains, so that it
+     * sees the proxy before another post-processor can wrap it.
      */
     @Override
     public int getOrder() {
@@ -99,10 +92,7 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
         return bean;
     }
 
-    /**
-     * Records the class of a bean with locked methods before a post-processor can wrap the bean. The name may be
-     * {@code null} if application code passes an object to the post-processors itself.
-     */
+    /** The name may be {@code null} if the application itself passes an object to the post-processors. */
     @Override
     public Object postProcessBeforeInitialization(Object bean, @Nullable String name) {
         if (enabled && name != null && hasLockedAnnotations(bean.getClass())) {
@@ -120,18 +110,15 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
         if (earlyExposedBeanNames.remove(name)) {
             rejectIfJobOrListenerBypassesProxy(name, bean);
         } else if (!name.endsWith(AutowireCapableBeanFactory.ORIGINAL_INSTANCE_SUFFIX)) {
-            // A name with ORIGINAL_INSTANCE_SUFFIX is skipped, because it marks an object that is not a bean, such as
-            // a test instance.
+            // The suffix marks an object that is not a bean, such as a test instance.
             auditBean(name, bean, original);
         }
         return bean;
     }
 
     /**
-     * Checks whether a bean in a circular reference has locked methods with {@code @Scheduled}, {@code @KafkaListener}
-     * or the like. In a circular reference, Spring registers the unproxied object as the job or listener, so the method
-     * would be called without its lock. The bean is rejected if the job or listener is certain to start. If the
-     * configuration may keep it from starting, only a warning is logged.
+     * In a circular reference, Spring registers the unproxied object as a job or listener, so a locked method with
+     * {@code @Scheduled} or the like would be called without its lock.
      */
     private void rejectIfJobOrListenerBypassesProxy(String name, Object unproxiedBean) {
         Class<?> type = unproxiedBean.getClass();
@@ -155,10 +142,8 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
     }
 
     /**
-     * Returns whether {@code @Locked} methods take their locks. The result is false if the application excludes
-     * {@code RedisLockAutoConfiguration} and defines no {@code ReactiveRedisLocks} bean itself. The result is computed
-     * once, when the first bean with a locked method is created. Any earlier, a test might not yet have registered its
-     * own {@code ReactiveRedisLocks} bean.
+     * Returns whether {@code @Locked} methods take their locks. This is decided once, when the first bean with a locked
+     * method is created. Any earlier, a test might not yet have registered its own locks bean.
      */
     public boolean resolveLocksActive() {
         if (locksActive == null) {
@@ -177,9 +162,8 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
     }
 
     /**
-     * Audits the singletons once they all exist, and checks that there is a {@code ReactiveRedisLocks} bean if one is
-     * needed. This pass also covers the singletons that the post-processor callbacks have missed: those that were
-     * registered as ready-made objects, and those that were created before the auditor.
+     * This pass also covers the singletons that the callbacks have missed: those that were registered as ready-made
+     * objects, and those that were created before the auditor.
      */
     @Override
     public void afterSingletonsInstantiated() {
@@ -198,8 +182,8 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
     }
 
     /**
-     * Audits the singletons of parent and child contexts that have no auditor of their own. An event is used for that
-     * because a post-processor sees only the beans of its own context.
+     * Audits the parent and child contexts that have no auditor of their own. This takes an event, because a
+     * post-processor sees only the beans of its own context.
      */
     @Override
     public void onApplicationEvent(ContextRefreshedEvent event) {
@@ -229,13 +213,8 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
     }
 
     /**
-     * Checks that calling the {@code @Locked} methods of a fully initialized singleton will really acquire their locks.
-     * The check is skipped in two cases:
-     * <ul>
-     * <li>The bean passed the check while it was being created, but has since been put in a wrapper that this class
-     *     cannot look into. This class assumes that the wrapper calls the proxy that passed.
-     * <li>The bean was never checked and may be a {@code @TestBean} fake, which needs no locks.
-     * </ul>
+     * Skips an unaudited bean that may be a {@code @TestBean} fake, and an audited bean that has since been put in a
+     * wrapper that hides its target. Such a wrapper is assumed to call the proxy that passed the audit.
      */
     private void auditFinishedSingleton(String name, Object bean) {
         AuditedBean before = auditedBeans.get(name);
@@ -257,9 +236,8 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
             return;
         }
         BeanProxyLayers exposed = new BeanProxyLayers(layers);
-        // A method may inherit conflicting @Locked annotations from two interfaces. Look for that conflict only in the
-        // bean's real class, and not in its proxies. The real class may resolve the conflict by putting its own @Locked
-        // on the method. A JDK proxy knows only the interfaces, so it would still show the conflict.
+        // Conflicts are sought only in the bean's real class, which may resolve one with its own @Locked. A JDK proxy
+        // knows only the interfaces, so it would still show the conflict.
         Optional<AuditViolation> violation = types.stream()
                 .flatMap(type -> findReasonLockedCannotWork(exposed, type).stream())
                 .findFirst()
@@ -302,10 +280,7 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
         }
     }
 
-    /**
-     * Throws the startup failure for a violation, unless the bean is a mock or a spy. Mocks are looked for only after a
-     * violation has been found, because that check initializes the mocking library.
-     */
+    /** Mocks are looked for only after a violation has been found, because that initializes the mocking library. */
     private static void rejectBeanUnlessMock(String name, BeanProxyLayers bean, AuditViolation violation) {
         if (bean.layers().stream().noneMatch(MockDetector::isMock)) {
             throw new LocksNotStartedException("@Locked on " + violation.location()

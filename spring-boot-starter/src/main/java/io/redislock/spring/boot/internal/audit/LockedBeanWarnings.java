@@ -1,6 +1,5 @@
 package io.redislock.spring.boot.internal.audit;
 
-import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.internal.locked.LockedAnnotationDeclaration;
 import io.redislock.spring.boot.internal.locked.LockedMethodWarnings;
 import java.lang.reflect.Constructor;
@@ -16,32 +15,16 @@ import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.stereotype.Controller;
 import org.springframework.util.ClassUtils;
 
-/**
- * Logs warnings for beans whose {@link Locked} methods may not work as intended, for example because the bean calls
- * such a method on {@code this}. Definite mistakes are handled by {@code LockedBeanAuditor}, which fails the creation
- * of the bean.
- */
+/** Warns of {@code @Locked} methods that may not work as intended. */
 final class LockedBeanWarnings {
 
     private final ConfigurableListableBeanFactory beans;
     private final Set<Class<?>> examinedClasses = ConcurrentHashMap.newKeySet();
     private final Map<Method, LockedMethodWarnings> warningsByMethod = new ConcurrentHashMap<>();
-    /**
-     * Maps a {@code @Locked} method to the name of a controller bean that declares or inherits it.
-     *
-     * <p>The map is used to warn if a controller and a declarative HTTP client implement the same {@code @Locked}
-     * interface method. The client would take the lock and call the controller, which would then wait for that same
-     * lock.
-     */
+    // These two maps name the beans that have a locked method. If a controller and a declarative HTTP client inherit
+    // the same one, the controller would wait for the lock that its client holds. Any generated JDK proxy counts as
+    // such a client.
     private final Map<Method, String> controllers = new ConcurrentHashMap<>();
-    /**
-     * Maps a {@code @Locked} interface method to the name of a bean that may be a declarative HTTP client for that
-     * interface. Any bean that is a generated JDK proxy counts as such a client.
-     *
-     * <p>The map is used to warn if a controller implements the same interface. The client and the controller then both
-     * inherit {@code @Locked}. The client would take the lock, and send its HTTP request to the controller. The
-     * controller would then wait for the lock that the client still holds.
-     */
     private final Map<Method, String> clients = new ConcurrentHashMap<>();
 
     LockedBeanWarnings(ConfigurableListableBeanFactory beans) {
@@ -53,10 +36,7 @@ final class LockedBeanWarnings {
                 method -> new LockedMethodWarnings(method, lock.locked()));
     }
 
-    /**
-     * Logs a warning for each likely mistake in the bean's use of {@code @Locked}. Each class is examined only once, so
-     * further instances of a prototype bean add no cost.
-     */
+    /** Each class is examined only once, so further instances of a prototype bean add no cost. */
     void warnOfLikelyMistakes(String name, BeanProxyLayers bean) {
         Class<?> type = ClassUtils.getUserClass(bean.innermostTarget());
         if (bean.delegatesToAnotherBean() || !examinedClasses.add(type)) {
@@ -100,10 +80,9 @@ final class LockedBeanWarnings {
     }
 
     /**
-     * Returns whether a native image would miss the {@code @Locked} annotation. That happens if, for example, a
-     * {@code @Bean} method returns an interface and only the implementation is annotated: ahead-of-time processing
-     * registers reflection hints only for the declared type. The check is made only on a JVM that runs the
-     * ahead-of-time generated code ({@code spring.aot.enabled=true}). Elsewhere the result is false.
+     * Ahead-of-time processing registers reflection hints only for a bean's declared type, so a native image would miss
+     * an annotation that is only on the implementation. The check runs only on a JVM with
+     * {@code spring.aot.enabled=true}.
      */
     private boolean isAnnotationHiddenFromAot(String name, Class<?> type, LockedAnnotationDeclaration lock) {
         Class<?> declared = AotDetector.useGeneratedArtifacts() && !NativeDetector.inNativeImage()

@@ -8,13 +8,9 @@ import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 
 /**
- * The warning for a {@code @Locked} method that is also a listener of a message broker. Such a method returns a
- * reactive type, such as {@code Mono}, which listener containers mishandle in one of two ways:
- * <ul>
- * <li>Some never subscribe to the result, so the method never runs.
- * <li>Others deliver the next message without waiting for the result. The messages then compete for the lock, and may
- *     fail because it is busy.
- * </ul>
+ * The warning for a {@code @Locked} method that is also a listener of a message broker. Containers mishandle its
+ * reactive result: some never subscribe to it, and others deliver the next message without waiting for it, so that the
+ * messages compete for the lock.
  *
  * @param suppressionName the value of {@code Locked.suppressWarnings} that suppresses the warning
  * @param annotations the class names of the listener annotations, as strings because the starter depends on no broker

@@ -5,11 +5,7 @@ import java.lang.reflect.Method;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.util.ClassUtils;
 
-/**
- * Recognizes test doubles: the mocks and spies of Mockito and MockK, and the {@code @TestBean} fakes of Spring Test.
- * Startup fails for a bean on which {@code @Locked} cannot work, but test doubles are exempt. This class depends on
- * none of those test libraries.
- */
+/** Recognizes test doubles, which are exempt from the audit, without depending on any test library. */
 final class MockDetector {
 
     private static final String BEAN_OVERRIDE_REGISTRY_NAME =
@@ -23,12 +19,9 @@ final class MockDetector {
     }
 
     /**
-     * Guesses whether a singleton that has bypassed the bean post-processors is a {@code @TestBean} fake, which Spring
-     * Test does not mark.
-     *
-     * <p>A singleton that the application registers by hand normally has no bean definition, whereas a fake keeps the
-     * replaced bean's definition. So this method returns true if the bean has a definition and the test uses bean
-     * overrides.
+     * Guesses whether a singleton that has bypassed the post-processors is a {@code @TestBean} fake, which Spring Test
+     * does not mark. A fake keeps the replaced bean's definition, whereas a singleton that the application registers by
+     * hand normally has none.
      */
     static boolean mayBeTestBeanOverride(ConfigurableListableBeanFactory beans, String name) {
         return beans.containsLocalBean(BEAN_OVERRIDE_REGISTRY_NAME) && beans.containsBeanDefinition(name);

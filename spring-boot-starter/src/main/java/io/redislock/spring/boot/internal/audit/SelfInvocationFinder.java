@@ -1,6 +1,5 @@
 package io.redislock.spring.boot.internal.audit;
 
-import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.internal.audit.ThisTrackingMethodVisitor.CallSite;
 import io.redislock.spring.boot.internal.locked.LockedAnnotationDeclaration;
 import io.redislock.spring.boot.internal.locked.MethodReflection;
@@ -29,22 +28,19 @@ import org.springframework.asm.SpringAsmInfo;
 import org.springframework.asm.Type;
 
 /**
- * Reads class files to find the calls that a bean makes to its own {@link Locked} methods. Such calls bypass the proxy,
- * and therefore take no lock.
+ * Reads class files to find the calls that a bean makes to its own {@code @Locked} methods, which bypass the proxy.
  *
  * <p>The search starts at each <em>entry point</em>: a constructor, or a method that the proxy or Spring calls on the
- * unproxied object. From there, it follows the calls into helper code, such as private methods, {@code super} methods,
- * lambdas, inner classes and compiler-generated methods. A CGLIB proxy cannot forward a final method to the unproxied
- * object, so with such a proxy, final methods also count as helper code. A call found in helper code is reported under
- * its entry point, so the report names code that the user wrote.
+ * unproxied object. It follows the calls into helper code, such as private methods, {@code super} methods, lambdas,
+ * inner classes and compiler-generated methods. A call is reported under its entry point, so that the report names code
+ * that the user wrote. It is not reported if the entry point's own {@code @Locked} covers the called method's lock.
  *
- * <p>A call is not reported if the entry point's own {@code @Locked} already protects it. For that, the entry point
- * must lock all the keys of the called method. Its lock must also be exclusive, or have the same {@code readLock} and
- * {@code permits} as the called method's lock.
+ * <p>Under a CGLIB proxy, a final method is only helper code. Called from outside, it runs on the proxy object itself,
+ * so its calls on {@code this} do take their locks.
  */
 final class SelfInvocationFinder {
 
-    /** A pattern for the simple names of the annotations that make Spring call a method even if it is private. */
+    /** Matches the simple names of the annotations that make Spring call a method even if it is private. */
     private static final String CALLBACK_ANNOTATION_NAMES =
             "PostConstruct|PreDestroy|Autowired|Inject|Scheduled|.*Listener";
 
@@ -67,14 +63,9 @@ final class SelfInvocationFinder {
     }
 
     /**
-     * Finds the places where a bean of the given type calls one of its {@code @Locked} methods on {@code this}, which
-     * bypasses the proxy. The search starts at the bean's constructors and externally called methods, and follows their
-     * calls into private methods and lambdas. Code whose class file cannot be read is skipped.
+     * Reports each call with its entry point and the called method's annotation. Unreadable code is skipped.
      *
-     * @param subclassed whether the bean's proxy is a CGLIB subclass. If so, the search does not start at final
-     *     methods. A final method runs on the proxy object itself, so its calls on {@code this} do take their locks.
-     * @param found called for each place, with the constructor or method at which the search started, and the
-     *     annotation of the {@code @Locked} method
+     * @param subclassed whether the bean's proxy is a CGLIB subclass
      */
     static void forEachSelfInvocation(Class<?> type, boolean subclassed,
             BiConsumer<Executable, LockedAnnotationDeclaration> found) {
@@ -99,8 +90,7 @@ final class SelfInvocationFinder {
         try {
             reading.run();
         } catch (RuntimeException | LinkageError unreadable) {
-            // The code cannot be analyzed, for example because a signature names a missing class. The search only
-            // produces warnings, so it must not fail the startup.
+            // A signature may name a missing class, for example. A search for warnings must not fail the startup.
         }
     }
 
@@ -114,10 +104,7 @@ final class SelfInvocationFinder {
                 : !(proxiedBySubclass && Modifier.isFinal(modifiers)) && findImplementation(method).equals(method);
     }
 
-    /**
-     * Returns the method that runs when the given method is called on the bean. That is the first concrete match in
-     * {@code methods}, because the list has subclasses before their supertypes.
-     */
+    /** The first concrete match is the one that runs, because {@code methods} has subclasses before supertypes. */
     private Method findImplementation(Method method) {
         return methods.stream().filter(other -> !Modifier.isAbstract(other.getModifiers())
                 && MethodReflection.haveSameImplementation(other, method, type)).findFirst().orElse(method);
@@ -167,11 +154,7 @@ final class SelfInvocationFinder {
                 && Type.getMethodDescriptor(method).equals(call.descriptor())).findFirst().orElse(null);
     }
 
-    /**
-     * Reads the bytecode of a method of the class {@code owner}, and passes each call that it makes to {@code calls}.
-     *
-     * @param signature the method's name followed by its descriptor, or {@code null} to read all methods of the class
-     */
+    /** The {@code signature} is a method's name followed by its descriptor, or {@code null} for all methods. */
     private void scanMethodBytecode(String owner, @Nullable String signature, Supplier<Set<Object>> beanVariables,
             Consumer<CallSite> calls) {
         ClassVisitor visitor = new ClassVisitor(SpringAsmInfo.ASM_VERSION) {

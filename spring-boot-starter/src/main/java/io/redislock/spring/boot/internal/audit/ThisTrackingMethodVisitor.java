@@ -28,19 +28,16 @@ import org.springframework.asm.Type;
  */
 final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
 
-    /**
-     * The change in the size of the operand stack, in slots, for each conversion and comparison opcode from {@code I2L}
-     * to {@code DCMPG}.
-     */
+    /** The change in stack size, in slots, for each opcode from {@code I2L} to {@code DCMPG}. */
     private static final int[] CONVERSION_STACK_DELTAS =
             {1, 0, 1, -1, -1, 0, 0, 1, 1, -1, 0, -1, 0, 0, 0, -3, -1, -1, -3, -3};
 
     /**
-     * A method call in bytecode. The creation of a lambda or method reference counts as a call to its implementation.
+     * A call in bytecode. The creation of a lambda or method reference counts as a call to its implementation, with the
+     * captured values as the first parameters.
      *
-     * @param virtual whether the call is dispatched dynamically, so that it would reach an overriding method
-     * @param beanSlots the positions at which the call passes the Spring bean under analysis, numbered like the local
-     *     variable slots of the called method. For an instance method, slot 0 is the object that it is called on.
+     * @param beanSlots the positions at which the call passes the bean, numbered like the local variable slots of the
+     *     called method. For an instance method, slot 0 is the receiver.
      */
     record CallSite(String owner, String name, String descriptor, boolean virtual, Set<Integer> beanSlots) {
     }
@@ -49,19 +46,14 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
     private final Consumer<CallSite> callConsumer;
     /**
      * The variables that currently hold the bean: an {@code Integer} is the slot of a local variable, and a
-     * {@code String} is the name of a field.
+     * {@code String} is the name of a field. The caller's set is updated in place, so it describes the start of the
+     * method before the visit, and its end afterwards.
      */
     private final Set<Object> beanVariables;
     private final Map<Label, List<Boolean>> stackAtLabel = new HashMap<>();
     private final List<Boolean> stack = new ArrayList<>();
     private boolean reachable = true;
 
-    /**
-     * Creates a visitor for one method.
-     *
-     * @param beanVariables the local variable slots and field names that hold the bean at the start of the method. The
-     *     visitor updates this set, so that it afterwards describes the end of the method.
-     */
     ThisTrackingMethodVisitor(Set<Object> beanVariables, Predicate<String> isTypeOfBean,
             Consumer<CallSite> callConsumer) {
         super(SpringAsmInfo.ASM_VERSION);
@@ -77,10 +69,6 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
                 simulateCall(descriptor, opcode != INVOKESTATIC)));
     }
 
-    /**
-     * Reports the creation of a lambda or method reference as a call to the method that implements it. The captured
-     * values become the first parameters of that method.
-     */
     @Override
     public void visitInvokeDynamicInsn(String name, String descriptor, Handle bootstrap, Object... arguments) {
         Set<Integer> captured = simulateCall(descriptor, false);
@@ -115,9 +103,8 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
     }
 
     /**
-     * Simulates a read or write of a field, and records which fields hold the bean's {@code this} reference. Fields
-     * matter because compilers copy {@code this} into them: a lambda that is compiled to a class keeps its captured
-     * values in fields, and a suspended coroutine keeps its local variables there.
+     * Fields matter because compilers copy {@code this} into them: a lambda that is compiled to a class keeps its
+     * captured values in fields, and a suspended coroutine keeps its local variables there.
      */
     @Override
     public void visitFieldInsn(int opcode, String owner, String name, String descriptor) {
@@ -153,17 +140,12 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
         } else if (opcode >= IRETURN && opcode <= RETURN || opcode == ATHROW) {
             reachable = false;
         } else {
-            // This visitor tracks only which slots of the operand stack hold the Spring bean's "this" reference. The
-            // remaining opcodes, such as arithmetic, may pop that reference, but never overwrite it with their result.
-            // So it is enough to adjust the height of the stack.
+            // The remaining opcodes may pop the bean, but never overwrite it with their result, so it is enough to
+            // adjust the height of the stack.
             resizeStackBy(stackDelta(opcode));
         }
     }
 
-    /**
-     * Returns the net change in the size of the operand stack, in slots, for a simple instruction such as an addition
-     * or an array access.
-     */
     private static int stackDelta(int opcode) {
         if (opcode >= I2L && opcode <= DCMPG) {
             return CONVERSION_STACK_DELTAS[opcode - I2L];
@@ -248,10 +230,6 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
         return !stack.isEmpty() && stack.remove(stack.size() - 1);
     }
 
-    /**
-     * Grows the simulated operand stack by the given number of slots, or shrinks it if the number is negative. New
-     * slots are marked as not holding the bean's {@code this} reference.
-     */
     private void resizeStackBy(int slots) {
         stack.addAll(Collections.nCopies(Math.max(0, slots), false));
         stack.subList(Math.max(0, stack.size() + Math.min(0, slots)), stack.size()).clear();

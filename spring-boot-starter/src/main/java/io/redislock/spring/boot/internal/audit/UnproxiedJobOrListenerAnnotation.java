@@ -15,23 +15,17 @@ import org.springframework.scheduling.annotation.Scheduled;
 
 /**
  * An annotation, such as {@code @Scheduled} or {@code @KafkaListener}, that can make Spring call a method without the
- * bean's proxy. This happens if the bean is in a circular reference: the annotation's post-processor then receives the
- * unproxied bean, and keeps it for later calls.
+ * bean's proxy. In a circular reference, the annotation's post-processor receives the unproxied bean, and keeps it for
+ * later calls.
  *
  * <p>The post-processor of {@code @X} is recognized by its name, {@code XAnnotationBeanPostProcessor}.
  * {@code @EventListener} is not affected, because Spring looks the bean up for each event.
  *
- * @param annotation the annotation's name, as it appears in messages
- * @param certainToCall whether Spring is sure to call the method. False if the library does not know the annotation, or
- *     if the configuration may turn the calls off.
+ * @param certainToCall false if the library does not know the annotation, or the configuration may turn it off
  */
 record UnproxiedJobOrListenerAnnotation(String annotation, boolean certainToCall) {
 
-    /**
-     * Maps the class name of each known job or listener annotation, such as {@code @KafkaListener}, to its Spring Boot
-     * property prefixes. Setting {@code auto-startup=false} under such a prefix stops Spring from calling the annotated
-     * methods.
-     */
+    /** The known annotations, with the prefixes under which {@code auto-startup=false} turns their calls off. */
     private static final Map<String, List<String>> PROPERTY_PREFIXES_BY_ANNOTATION = Map.of(
             Scheduled.class.getName(), List.of(),
             "org.springframework.kafka.annotation.KafkaListener", List.of("spring.kafka.listener"),
@@ -49,8 +43,7 @@ record UnproxiedJobOrListenerAnnotation(String annotation, boolean certainToCall
 
     private static Optional<UnproxiedJobOrListenerAnnotation> fromAnnotation(MergedAnnotation<?> declaredAnnotation,
             Class<?> type, ConfigurableListableBeanFactory beans) {
-        // A method with @KafkaHandler or @RabbitHandler is called because of the @KafkaListener or @RabbitListener on
-        // its class, so the annotation of the class is examined instead.
+        // A method with @KafkaHandler or @RabbitHandler is called because of the listener annotation on its class.
         String annotationName = declaredAnnotation.getType().getName().replaceFirst("Handler$", "Listener");
         MergedAnnotation<?> annotation = annotationName.equals(declaredAnnotation.getType().getName())
                 ? declaredAnnotation
