@@ -13,13 +13,13 @@ import org.springframework.beans.factory.ObjectProvider;
 import reactor.core.publisher.Mono;
 
 /**
- * Lets only one application instance at a time load a cache entry, by means of a Redis lock for that entry. Also keeps
- * a load that began before an eviction from serving the callers who arrive after it.
+ * Lets only one application instance at a time load a cache entry, under a lock for that entry. It also keeps a load
+ * that began before an eviction from serving the callers who arrive after it.
  *
  * <p>An application typically changes a row and then evicts its cache entry. With a plain cache, the next caller runs
- * its own loader and sees the new row. With a lock, that caller might instead wait for a load that has already read the
- * old row. To prevent this, an eviction deletes the entry's lock, even if another instance holds it. The loading
- * instance treats its value as current only if it still has the lock:
+ * its own loader and sees the new row. With a lock, that caller might wait for a load that has already read the old
+ * row. An eviction therefore deletes the entry's lock, even if another instance holds it, and a loaded value is current
+ * only if its instance still has the lock:
  *
  * <pre>
  *   instance A   locks -- reads the old row ------------------- lock is gone: only its own caller gets the value
@@ -28,23 +28,23 @@ import reactor.core.publisher.Mono;
  *
  * <p>The lock is deleted in the background, because an eviction may run on an event loop and must not block. A load on
  * another instance can therefore still serve its old value until the deletion reaches Redis. A load on the evicting
- * instance has no such gap, because the eviction marks it as stale at once.
+ * instance is marked as stale at once.
  *
- * <p>Clearing a whole cache affects only the loads on the instance that clears it. That instance does not know which
- * entries the other instances are loading, so it cannot delete their locks.
+ * <p>Clearing a whole cache affects only the loads on the instance that clears it, which does not know which entries
+ * the other instances are loading.
  */
 public final class CacheLoadCoordinator {
 
     private final ObjectProvider<ReactiveRedisLocks> locks;
     private final Supplier<LockOptions> options;
-    /** The calls on this instance that are currently loading an entry under its lock, by the lock's key. */
+    /** The calls that are loading an entry under its lock, by the lock's key. */
     private final Map<String, SingleFlightCacheCall<?>> loadingCalls = new ConcurrentHashMap<>();
     private volatile @Nullable LocksAndOptions resolvedLocks;
 
     private record LocksAndOptions(ReactiveRedisLocks locks, LockOptions options) {
     }
 
-    /** Creates the coordinator. The locks and the options are resolved only when a cache is first used. */
+    /** The locks and the options are resolved only when a cache is first used. */
     public CacheLoadCoordinator(ObjectProvider<ReactiveRedisLocks> locks, Supplier<LockOptions> options) {
         this.locks = locks;
         this.options = options;
@@ -60,21 +60,15 @@ public final class CacheLoadCoordinator {
                 .getFromCacheOrLoad().toFuture();
     }
 
-    /**
-     * Handles the eviction or replacement of a cache entry, so that a load of the entry that is still running treats
-     * its value as stale. A load in this process is notified directly. A load in another process finds out because the
-     * entry's lock is deleted, which is done in the background. This method neither blocks nor throws.
-     */
+    /** Makes any running load of an evicted or replaced entry stale. This method neither blocks nor throws. */
     void invalidateRunningLoadAndDeleteLock(String entryName) {
         String lockKey = CacheEntryReference.lockKey(entryName);
         SingleFlightCacheCall<?> loadingCall = loadingCalls.get(lockKey);
-        // Request the deletion of the lock first, and only then notify the load in this process. The notification makes
-        // the waiting callers acquire the lock again for a new load. In the opposite order, the deletion could remove
-        // that new lock.
+        // The deletion is requested before the local load is told. Telling it makes the waiting callers acquire the
+        // lock again, and a later deletion could remove that new lock.
         Mono.fromSupplier(this::resolveLocks)
                 .flatMap(resolved -> resolved.locks.release(lockKey, ExpectedLockDeletionMarker.ANY_OWNER))
-                // Deleting the lock fails if Redis is down. Ignore the error here, because ReactiveRedisLocks already
-                // logs the outage.
+                // The deletion fails if Redis is down, and the locks already log that outage.
                 .onErrorComplete()
                 .subscribe();
         if (loadingCall != null) {
@@ -82,15 +76,9 @@ public final class CacheLoadCoordinator {
         }
     }
 
-    /**
-     * Tells the running loads in this process that their cache was cleared, so that their values count as stale.
-     *
-     * @param names accepts the names of the caches that were cleared
-     */
     void invalidateRunningLoadsOfCaches(Predicate<String> names) {
-        // A cache has just been cleared, so its running loads must be marked as stale. Marking a load wakes the callers
-        // that wait for it, and one of them may start a new load at once. So copy the running loads to a list first.
-        // Otherwise the iteration could reach the new load, and wrongly mark its fresh value as stale.
+        // Marking a load wakes its waiting callers, and one of them may start a new load at once. The loads are copied
+        // to a list first, so that the new one is not marked too.
         loadingCalls.values().stream().filter(loadingCall -> names.test(loadingCall.cacheName())).toList()
                 .forEach(SingleFlightCacheCall::markLoadOutdatedAndWakeWaiters);
     }

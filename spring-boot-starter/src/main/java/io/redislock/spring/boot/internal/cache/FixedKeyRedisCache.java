@@ -31,10 +31,7 @@ final class FixedKeyRedisCache extends RedisCache {
         return keyText;
     }
 
-    /**
-     * Returns whether the key that this object has computed is certain to reach Redis unchanged. The result is false if
-     * the application has its own {@code RedisCacheWriter}, which may rewrite the key.
-     */
+    /** An application's own {@code RedisCacheWriter} may rewrite the key. */
     boolean isKeyUnchangedByCacheWriter() {
         return getNativeCache().getClass().getPackageName().equals(RedisCache.class.getPackageName());
     }
@@ -44,8 +41,7 @@ final class FixedKeyRedisCache extends RedisCache {
     }
 
     /**
-     * Deserializes a new copy of the value that was last read or stored through this object, for a caller that has
-     * waited for that value. Throws if the serializer cannot read the value.
+     * Returns a waiting caller's copy of the value, or throws if the serializer cannot read it.
      *
      * <p>The method is synchronized to limit memory use. All waiting callers resume at once, each on its own thread,
      * and dozens of partly deserialized copies of a large value would fill the heap. Ordinary cache hits are also

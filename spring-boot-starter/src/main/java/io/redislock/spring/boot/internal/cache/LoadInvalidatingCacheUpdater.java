@@ -9,10 +9,9 @@ import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 
 /**
- * Applies a put, eviction or clearing to a cache, and then reports the change to the {@link CacheLoadCoordinator}, so
- * that loads that are still running treat their values as stale. A transaction-aware cache defers {@code put},
- * {@code evict} and {@code clear} until the commit, so the report is deferred too. {@code evictIfPresent} and
- * {@code invalidate} always take effect, and are reported, at once.
+ * Applies a put, eviction or clearing to a cache, and then reports it to the {@link CacheLoadCoordinator}. A
+ * transaction-aware cache defers {@code put}, {@code evict} and {@code clear} until the commit, so their report is
+ * deferred too. {@code evictIfPresent} and {@code invalidate} always take effect at once.
  *
  * @param entryName maps a cache key to the {@link CacheEntryReference#name()} of its entry
  */
@@ -54,9 +53,8 @@ record LoadInvalidatingCacheUpdater(Cache cache, CacheLoadCoordinator loads, Fun
     }
 
     /**
-     * Runs the action when a change to the cache takes effect. Outside a transaction, or for a {@code RedisCache}, that
-     * is now. For a transaction-aware cache in a transaction, it is after the commit. Any other cache may be a
-     * decorator that hides a transaction-aware cache, so the action then runs both now and after the commit.
+     * Runs the action when a change to the cache takes effect. In a transaction, a cache of an unknown class may hide a
+     * transaction-aware one, so the action then runs both now and after the commit.
      */
     private void runNowOrAfterCommit(Runnable action) {
         boolean inTransaction = TransactionSynchronizationManager.isSynchronizationActive();

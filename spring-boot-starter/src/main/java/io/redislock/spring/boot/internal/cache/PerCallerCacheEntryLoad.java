@@ -12,18 +12,17 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Signal;
 
 /**
- * One caller's invocation of {@link Cache#retrieve(Object, Supplier)} on the underlying cache. The invocation runs at
- * most once, and is never cancelled.
+ * One caller's invocation of {@link Cache#retrieve(Object, Supplier)} on the underlying cache. It runs at most once,
+ * and is never cancelled.
  *
- * <p>If the entry is evicted during the load, the loaded value may be stale, so the cache must not store it. A cache
- * stores nothing if the loader fails. So if a Redis cache is loading under the entry's lock, this class makes the
- * loader fail with a {@link SkipCachingStaleValueException}. The caller never sees that exception. The caller gets the
- * loaded value, even if a custom cache reacts to the exception with a fallback value or a retry.
+ * <p>If the entry is evicted during the load, the cache must not store the value, and a loader can prevent that only by
+ * failing. So if a Redis cache is loading under the entry's lock, the loader then fails with a
+ * {@link SkipCachingStaleValueException}, which carries the value. The caller gets that value, even if a custom cache
+ * reacts to the exception with a fallback or a retry.
  *
- * <p>The eviction may also happen in another application instance. That instance deletes the entry's lock, but Redis
- * does not always report the deletion to the holder. So this class tries to extend the lock after the loader has
- * produced the value. If the lock turns out to be deleted, the value counts as stale. Any other failure of the
- * extension, such as a timeout, is ignored.
+ * <p>An eviction on another instance deletes the lock, but Redis does not always report that to the holder. The lock is
+ * therefore extended after the loader has produced the value, which is stale if the lock turns out to be deleted. Any
+ * other failure of the extension, such as a timeout, is ignored.
  */
 final class PerCallerCacheEntryLoad<T> {
 
@@ -53,15 +52,13 @@ final class PerCallerCacheEntryLoad<T> {
         return entry.name().equals(ENTRY_BEING_LOADED.get());
     }
 
-    /** Returns the result of the load. The first subscription starts the load, and later ones get the same result. */
     Mono<T> result() {
         return result;
     }
 
     Mono<T> loadUnderLock(RedisLock lock, Duration expiry) {
         begun = true;
-        // This check makes the loader throw if the entry was evicted during the load, so that the stale value is not
-        // stored. Enable it only for Redis caches: other caches may log the exception or pass it to other callers.
+        // The check can make the loader fail, and other caches may log that failure or pass it to other callers.
         if (RedisCacheWriterAndName.of(entry.cache()).isPresent()) {
             lockDeletionCheck = lock.extend(expiry).onErrorReturn(false)
                     .map(extended -> ExpectedLockDeletionMarker.wasLostThroughDeletion(lock));
@@ -118,10 +115,6 @@ final class PerCallerCacheEntryLoad<T> {
         }
     }
 
-    /**
-     * The failure by which a loader keeps the cache from storing a value whose entry was evicted during the load. A
-     * loader has no other way to prevent the store. The exception carries the value, so that the caller still gets it.
-     */
     @SuppressWarnings("serial")
     private static final class SkipCachingStaleValueException extends RuntimeException {
 

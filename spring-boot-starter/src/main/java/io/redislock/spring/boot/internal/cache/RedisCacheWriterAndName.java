@@ -10,7 +10,6 @@ import org.springframework.data.redis.cache.RedisCacheWriter;
  */
 record RedisCacheWriterAndName(RedisCacheWriter writer, String name) {
 
-    /** Returns the identity of a Redis cache or of a decorator around one, and empty for any other kind of cache. */
     static Optional<RedisCacheWriterAndName> of(Cache cache) {
         try {
             return cache.getNativeCache() instanceof RedisCacheWriter writer

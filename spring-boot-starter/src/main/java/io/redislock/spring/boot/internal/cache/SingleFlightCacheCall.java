@@ -18,11 +18,10 @@ import reactor.core.publisher.Signal;
 import reactor.core.publisher.Sinks;
 
 /**
- * One call of {@link Cache#retrieve(Object, Supplier)} on a cache that lets only one caller at a time load a missing
- * entry.
+ * One call of {@link Cache#retrieve(Object, Supplier)} on a single-flight cache.
  *
- * <p>On a miss, one caller takes the entry's lock, loads the value and stores it. The other callers in this process
- * wait. What a waiting caller does next depends on the outcome:
+ * <p>On a miss, the call joins the entry's flight, in which one caller loads the value under the lock. What the other
+ * callers do depends on the outcome:
  * <ul>
  * <li>The load ends: the caller normally gets a copy of the value or failure.
  * <li>The entry is evicted or the lock is lost: the caller starts over.
@@ -30,15 +29,14 @@ import reactor.core.publisher.Sinks;
  * </ul>
  *
  * <p>Different entries can have the same lock, for example if a custom cache adds a tenant to its keys. So a waiting
- * caller takes the copy only if both callers are known to use the same cache and Redis key. Otherwise the waiting
- * caller retrieves its entry itself, and usually finds the value cached.
+ * caller takes the copy only if both callers are known to use the same cache and Redis key. Otherwise it retrieves its
+ * entry itself, and usually finds the value cached.
  */
 final class SingleFlightCacheCall<T> {
 
     /**
-     * The maximum number of times that a call waits for a load under the lock, before it loads the entry without the
-     * lock. An eviction during a load makes the waiting callers start again. Without this limit, an entry that is
-     * evicted faster than it can be loaded would keep them waiting until their timeout.
+     * How many flights a call joins before it loads without the lock. Without a limit, an entry that is evicted faster
+     * than it can be loaded would keep its callers waiting until their timeout.
      */
     private static final int MAX_FLIGHTS = 3;
 
@@ -50,16 +48,9 @@ final class SingleFlightCacheCall<T> {
     private final long startNanos = System.nanoTime();
     private final Sinks.Empty<Outcome<T>> evictionSignal = Sinks.empty();
 
-    /** The result of looking up or loading a cache entry, together with the call that produced it. */
     private record Outcome<T>(SingleFlightCacheCall<T> caller, Signal<T> signal) {
     }
 
-    /**
-     * Creates a call, which does nothing until {@link #getFromCacheOrLoad} is subscribed to.
-     *
-     * @param loadingCalls the map in which this call registers itself while it loads under the lock, so that an
-     *     eviction can find it
-     */
     SingleFlightCacheCall(ReactiveRedisLocks locks, LockOptions options,
             Map<String, SingleFlightCacheCall<?>> loadingCalls, CacheEntryReference entry,
             Supplier<CompletableFuture<T>> loader) {
@@ -70,14 +61,9 @@ final class SingleFlightCacheCall<T> {
         this.load = new PerCallerCacheEntryLoad<>(entry, loader);
     }
 
-    /**
-     * Returns the entry's value from the cache. On a miss, one caller loads the value, and the other callers wait for
-     * it.
-     */
     Mono<T> getFromCacheOrLoad() {
-        // Read the cache only on the first subscription, and report a miss on later ones. locks.singleFlight subscribes
-        // to this lookup again, for example after it has acquired the lock. A second read would be wasted: the next
-        // step is Cache.retrieve(key, loader), which checks the cache itself.
+        // singleFlight subscribes to the lookup again, for example after it has acquired the lock. A second read would
+        // be wasted, because the load's Cache.retrieve(key, loader) checks the cache itself.
         AtomicBoolean lookedUp = new AtomicBoolean();
         return joinFlight(1, options, Mono.defer(() -> lookedUp.getAndSet(true) ? Mono.empty() : lookUpInCache()));
     }
@@ -86,11 +72,7 @@ final class SingleFlightCacheCall<T> {
         return entry.cache().getName();
     }
 
-    /**
-     * Reacts to an eviction of the entry that this call is loading: marks the load's value as stale, and makes the
-     * other callers stop waiting for it. Both happen before this method returns, so that a caller that arrives after
-     * the eviction cannot join the old load and get its stale value.
-     */
+    /** Takes effect before it returns, so that a caller that arrives after the eviction cannot join the old load. */
     void markLoadOutdatedAndWakeWaiters() {
         load.markOutdated();
         evictionSignal.tryEmitEmpty();
@@ -114,16 +96,11 @@ final class SingleFlightCacheCall<T> {
                 : joinFlight(flightNumber + 1, options.waitAtMost(remainingWait), Mono.empty());
     }
 
-    /**
-     * Loads the cache entry under its lock, for all callers in this process that wait for the entry. Completes empty if
-     * the value could be stale, for example after an eviction, so that the waiting callers try again.
-     */
+    /** Completes empty if the value could be stale, which makes the flight's callers start over. */
     private Mono<Outcome<T>> loadUnderLock(RedisLock lock) {
         if (load.hasBegun()) {
-            // This caller gave up waiting for the lock and began to load without it, but the lock has now arrived after
-            // all. The other callers in this process are waiting to share the result of this method. They must not get
-            // the value of that unlocked load, which may have missed an eviction and be stale. So return an empty
-            // result, which makes each of those callers try again.
+            // This caller gave up waiting and began to load without the lock, which has now arrived after all. That
+            // load may have missed an eviction, so the flight must not share its value.
             return Mono.empty();
         }
         Mono<Outcome<T>> loaded = load.loadUnderLock(lock, options.expiry()).materialize()
@@ -150,17 +127,8 @@ final class SingleFlightCacheCall<T> {
     }
 
     /**
-     * Reads the entry from the cache with {@code Cache.retrieve(key)}, without loading it. On a miss, the returned
-     * {@code Mono} is empty. Otherwise it emits an {@code Outcome}, which wraps the result of the read as a Reactor
-     * {@code Signal}:
-     * <ul>
-     * <li>{@code onNext} if the cache has a value.
-     * <li>{@code onComplete} if the cache has stored {@code null}.
-     * <li>{@code onError} if the future that {@code retrieve} returned has failed.
-     * </ul>
-     *
-     * <p>If {@code retrieve} throws instead of returning a future, the {@code Mono} fails. That happens, for example,
-     * with a cache that does not support {@code retrieve}.
+     * The result is empty on a miss. The outcome's signal is {@code onComplete} for a cached {@code null}, and
+     * {@code onError} if the cache's future has failed. The {@code Mono} itself fails if {@code retrieve} throws.
      */
     private Mono<Outcome<T>> lookUpInCache() {
         return Mono.fromSupplier(() -> entry.cache().retrieve(entry.key()))

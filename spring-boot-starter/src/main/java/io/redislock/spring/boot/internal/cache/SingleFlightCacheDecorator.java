@@ -11,12 +11,11 @@ import org.springframework.util.ClassUtils;
 import org.springframework.util.ObjectUtils;
 
 /**
- * Wraps a cache so that only one caller at a time loads a missing entry. A plain {@code RedisCache} is normally
- * wrapped in a {@link SingleFlightRedisCache} instead, even if the cache is transaction-aware.
+ * The single-flight wrapper for the caches that do not get a {@link SingleFlightRedisCache}.
  *
- * <p>This class extends {@link TransactionAwareCacheDecorator} only so that Actuator can find the cache inside, which
- * it does for no other decorator. The superclass's transaction handling is not used: every operation is passed to the
- * wrapped cache, which decides for itself whether to wait for a commit.
+ * <p>It extends {@link TransactionAwareCacheDecorator} only so that Actuator can find the cache inside, which it does
+ * for no other decorator. Every operation is passed to the wrapped cache, which decides for itself whether to wait for
+ * a commit.
  */
 final class SingleFlightCacheDecorator extends TransactionAwareCacheDecorator {
 
@@ -25,13 +24,9 @@ final class SingleFlightCacheDecorator extends TransactionAwareCacheDecorator {
     private final LoadInvalidatingCacheUpdater updater;
     private final Runnable onUnfixedKey;
     /**
-     * A shortcut for {@code retrieve(key, loader)} that skips the wrapped cache, and computes the entry's Redis key at
-     * once, on the caller's thread. The wrapped cache would compute the key later, on another thread, after the lock
-     * has been acquired. A key that depends on a thread-local, such as a tenant, would then be wrong.
-     *
-     * <p>The field is {@code null} unless skipping the wrapped cache is safe. It is safe if that cache is a
-     * {@code TransactionAwareCacheDecorator} that merely forwards {@code retrieve(key, loader)} to a plain
-     * {@code RedisCache}.
+     * A shortcut past the wrapped cache, so that the Redis key is computed on the caller's thread; see
+     * {@link FixedKeyRedisCache}. It is {@code null} unless the wrapped cache merely forwards
+     * {@code retrieve(key, loader)} to a plain {@code RedisCache}.
      */
     private final @Nullable SingleFlightRedisCache plainRedisCache;
 

@@ -14,27 +14,17 @@ import org.springframework.cache.CacheManager;
 import org.springframework.util.ClassUtils;
 
 /**
- * Proxies each {@link CacheManager} bean, so that the caches selected in the configuration load their values through
- * {@link CacheLoadCoordinator}. The proxy is class-based, so the manager can still be injected by its class.
+ * Proxies each {@link CacheManager} bean, so that it returns single-flight wrappers of the selected caches. The proxy
+ * is class-based, so the manager can still be injected by its class.
  */
 @SuppressWarnings("serial")
 public final class SingleFlightCachePostProcessor extends AbstractBeanFactoryAwareAdvisingPostProcessor {
 
-    /**
-     * The name of the {@code CacheManager} method that clears all caches, which exists since Spring 7. It clears them
-     * directly, and not through this library's wrappers. So the method is intercepted, to tell the loads that are still
-     * running that their values are stale.
-     */
+    /** This method, which exists since Spring 7, clears all caches without going through their wrappers. */
     private static final String RESET_CACHES_METHOD = "resetCaches";
 
     private final MissingCacheableSyncWarning syncWarning;
 
-    /**
-     * Creates the post-processor.
-     *
-     * @param names the names of the single-flight caches, where {@code *} selects every cache that is not known to be
-     *     local to the process
-     */
     public SingleFlightCachePostProcessor(Set<String> names, CacheLoadCoordinator loads) {
         this.syncWarning = new MissingCacheableSyncWarning(names);
         this.advisor = names.isEmpty() ? null
@@ -62,10 +52,7 @@ public final class SingleFlightCachePostProcessor extends AbstractBeanFactoryAwa
         return advisor;
     }
 
-    /**
-     * Returns whether a class-based proxy of the cache manager would work, and logs a warning if not. A final class
-     * cannot be subclassed, and a final method would run on the proxy object, whose fields are not initialized.
-     */
+    /** A final class cannot be subclassed, and a final method would run on the proxy's uninitialized fields. */
     private static boolean canBeProxied(Class<?> manager) {
         if (Modifier.isFinal(manager.getModifiers()) || Arrays.stream(manager.getMethods()).anyMatch(method ->
                 Modifier.isFinal(method.getModifiers()) && method.getDeclaringClass() != Object.class)) {

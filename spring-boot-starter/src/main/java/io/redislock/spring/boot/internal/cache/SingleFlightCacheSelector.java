@@ -9,17 +9,13 @@ import org.springframework.cache.Cache;
 import org.springframework.cache.transaction.TransactionAwareCacheDecorator;
 import org.springframework.data.redis.cache.RedisCache;
 
-/**
- * Wraps the caches that {@code redislock.single-flight-caches} selects, so that only one caller at a time loads a
- * missing entry.
- */
+/** Wraps the caches that {@code redislock.single-flight-caches} selects. */
 final class SingleFlightCacheSelector {
 
     private static final AsyncLogger LOG = AsyncLogger.of(ReactiveRedisLocks.class);
     /**
-     * The cache classes that {@code redislock.single-flight-caches=*} leaves out, because their entries are local to
-     * the process and need no distributed lock. JCache may be distributed, but is left out because it has no
-     * asynchronous loads. The classes are listed by name because their libraries are optional.
+     * The caches that {@code *} leaves out. JCache may be distributed, but has no asynchronous loads. The classes are
+     * listed by name because their libraries are optional.
      */
     private static final Set<String> IN_PROCESS_CACHE_CLASSES = Set.of(
             "org.springframework.cache.caffeine.CaffeineCache",
@@ -38,11 +34,6 @@ final class SingleFlightCacheSelector {
         this.loads = loads;
     }
 
-    /**
-     * Returns a single-flight wrapper if the cache is selected and not yet wrapped, and otherwise the cache itself.
-     *
-     * @param name the name that was passed to {@code CacheManager.getCache}
-     */
     Cache wrapIfSelected(String name, Cache cache) {
         boolean named = selectedNames.contains(name);
         if (!named && (!selectedNames.contains("*") || isInProcessCache(cache)) || isAlreadyWrapped(cache)) {
@@ -51,9 +42,8 @@ final class SingleFlightCacheSelector {
         Cache target = cache.getClass() == TransactionAwareCacheDecorator.class
                 ? ((TransactionAwareCacheDecorator) cache).getTargetCache() : cache;
         Runnable onUnfixedKey = named ? () -> { } : () -> warnOfThreadLocalKeys(name, target);
-        // Wrap the cache in a handwritten class, because a generated proxy could not intercept final methods. Actuator
-        // chooses a cache's metrics by its class, so each wrapper extends a class that Actuator knows: RedisCache or
-        // TransactionAwareCacheDecorator.
+        // The wrappers are handwritten, because a generated proxy could not intercept final methods. Each extends a
+        // class that Actuator knows, because Actuator chooses a cache's metrics by its class.
         if (target.getClass() != RedisCache.class) {
             return new SingleFlightCacheDecorator(cache, loads, onUnfixedKey);
         }
@@ -67,9 +57,8 @@ final class SingleFlightCacheSelector {
     }
 
     /**
-     * Returns whether the cache already has a single-flight wrapper, as can happen when two cache managers return the
-     * same cache. A second wrapper would call the first from another thread. A cache key that depends on a thread-local
-     * would then be wrong.
+     * Two cache managers may return the same cache. A second wrapper would call the first from another thread, where a
+     * key that depends on a thread-local would be wrong.
      */
     private boolean isAlreadyWrapped(Cache cache) {
         if (cache instanceof SingleFlightRedisCache || cache instanceof SingleFlightCacheDecorator) {

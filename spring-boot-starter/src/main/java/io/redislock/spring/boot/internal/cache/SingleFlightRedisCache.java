@@ -6,12 +6,10 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.data.redis.cache.RedisCache;
 
 /**
- * Wraps a plain {@link RedisCache} so that only one caller at a time loads a missing entry. Each put and eviction is
- * also reported to the {@link CacheLoadCoordinator}, because it makes a running load stale.
+ * The single-flight wrapper for a plain {@link RedisCache}.
  *
- * <p>Puts and evictions are delegated to the wrapped cache and not to {@code super}. Some versions of Spring implement
- * one of these methods by calling another, so a call to {@code super} could reach a second override in this class, and
- * the change would be reported twice.
+ * <p>Puts and evictions go to the wrapped cache and not to {@code super}. Some versions of Spring implement one of
+ * these methods by calling another, so the change would reach a second override, and be reported twice.
  */
 final class SingleFlightRedisCache extends RedisCache {
 
