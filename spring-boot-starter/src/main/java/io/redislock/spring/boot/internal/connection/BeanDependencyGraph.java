@@ -21,7 +21,6 @@ import org.springframework.context.Phased;
 /** A view of the dependencies between the singleton beans that already exist. Reading it never creates a bean. */
 record BeanDependencyGraph(ConfigurableListableBeanFactory beans) {
 
-    /** Returns the names of the singletons that pass the test. */
     List<String> findSingletonNames(Predicate<Object> test) {
         return Stream.of(beans.getSingletonNames()).filter(name -> {
             Object bean = beans.getSingleton(name);
@@ -29,20 +28,14 @@ record BeanDependencyGraph(ConfigurableListableBeanFactory beans) {
         }).toList();
     }
 
-    /**
-     * Returns the lifecycle beans in the order in which Spring goes through them at shutdown: by descending phase, and
-     * within a phase in the order of their definitions.
-     */
+    /** Within a phase, the beans keep the order of their definitions, as they do when Spring stops them. */
     List<String> lifecycleBeansByDescendingPhase() {
         return Stream.of(beans.getBeanNamesForType(Lifecycle.class, false, false))
                 .map(BeanFactoryUtils::transformedBeanName).filter(this::isLifecycleBean)
                 .sorted(Comparator.comparingInt(this::lifecyclePhase).reversed()).toList();
     }
 
-    /**
-     * Returns the lifecycle beans in the order in which they actually stop. Spring goes through them by phase, but
-     * before it stops a bean, it stops the lifecycle beans that depend on that bean.
-     */
+    /** Returns the order in which the beans actually stop: by phase, but each after its dependents. */
     List<String> lifecycleBeansDependentsFirst() {
         Set<String> visited = new HashSet<>();
         List<String> stopped = new ArrayList<>();
@@ -50,7 +43,6 @@ record BeanDependencyGraph(ConfigurableListableBeanFactory beans) {
         return stopped;
     }
 
-    /** Returns whether the named bean is an existing singleton, and not a prototype, scoped bean or factory bean. */
     boolean isPlainSingleton(String bean) {
         return beans.containsSingleton(bean) && !(beans.getSingleton(bean) instanceof FactoryBean);
     }
@@ -60,18 +52,14 @@ record BeanDependencyGraph(ConfigurableListableBeanFactory beans) {
     }
 
     /**
-     * Returns the given bean and the lifecycle beans that it depends on, directly or indirectly. Spring stops the given
-     * bean as soon as it is about to stop any of them. Only dependencies between lifecycle beans count, because Spring
-     * follows no others when it stops beans.
+     * Returns the given bean and its transitive dependencies, any of which makes Spring stop it. Spring follows only
+     * the dependencies between lifecycle beans when it stops them.
      */
     Set<String> findBeansTriggeringStop(String bean) {
         return findReachableBeans(List.of(bean), beans::getDependenciesForBean, this::isLifecycleBean);
     }
 
-    /**
-     * Returns the root beans and all beans that depend on them, directly or indirectly. A bean that fails the
-     * {@code included} test is left out, and its dependents are not followed.
-     */
+    /** A bean that fails the {@code included} test is left out, and its dependents are not followed. */
     Set<String> withTransitiveDependents(Collection<String> roots, Predicate<String> included) {
         return findReachableBeans(roots, beans::getDependentBeans, included);
     }

@@ -15,9 +15,8 @@ import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An observation predicate that decides which Redis commands of the locks are observed and traced. A predicate is
- * needed because Lettuce cannot disable tracing for one command or connection: tracing is a setting of the
- * {@code ClientResources}, which the locks and the application both use.
+ * Decides which Redis commands of the locks are observed and traced. Lettuce cannot disable tracing for one command or
+ * connection: it is a setting of the {@code ClientResources}, which the locks and the application both use.
  *
  * @param enabled whether the locks' commands are observed. Helper commands such as {@code PTTL} and {@code PING} never
  *     are.
@@ -27,12 +26,8 @@ public record CommandObservationPredicate(boolean enabled) implements Observatio
     private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
 
     /**
-     * Logs a warning if {@code redislock.observe-commands=false} cannot take effect. The setting works only with
-     * Lettuce's own {@link MicrometerTracing}, which tells this predicate which command is being traced. Spring Data's
+     * Lettuce's own {@link MicrometerTracing} tells this predicate which command is being traced, but Spring Data's
      * tracing adapter does not.
-     *
-     * @param resources supplies the resources of the locks' Redis client, or null if the application has configured
-     *     none
      */
     public void warnIfTracingIgnoresPredicate(Supplier<@Nullable ClientResources> resources) {
         ClientResources chosen = enabled ? null : resources.get();

@@ -9,13 +9,10 @@ import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 
 /**
- * Warns at startup if an application's own {@code ReactiveRedisLocks} bean ignores {@code redislock.replicas} or
- * {@code redislock.connected-replicas}. Both properties make a lock wait for Redis replicas, but the starter applies
- * them only to the bean that it creates itself. Without the warning, the mistake would show only when a failover loses
- * a lock.
- *
- * <p>Some beans cannot wait for replicas in any configuration, such as a bean that uses Redlock. With such a bean,
- * setting either property fails the startup.
+ * Warns at startup if an application's own locks bean ignores {@code redislock.replicas} or
+ * {@code redislock.connected-replicas}, which the starter applies only to the bean that it creates. The mistake would
+ * otherwise show only when a failover loses a lock. If the bean cannot wait for replicas at all, as with Redlock, the
+ * startup fails.
  */
 public record CustomBeanIgnoresReplicaPropertiesWarning(int replicas, boolean connectedReplicas,
         ObjectProvider<ReactiveRedisLocks> locks)

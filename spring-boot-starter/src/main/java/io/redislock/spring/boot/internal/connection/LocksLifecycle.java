@@ -6,9 +6,6 @@ import org.springframework.context.SmartLifecycle;
 /**
  * Starts and stops the locks bean even if a post-processor wraps it in a decorator, which hides its lifecycle methods
  * from Spring. Without a decorator, Spring also starts and stops the locks bean directly, which is harmless.
- *
- * <p>The locks bean is passed to {@link #setLocks}, because injection could supply the decorator or a test's
- * replacement.
  */
 public final class LocksLifecycle implements SmartLifecycle {
 
@@ -16,10 +13,7 @@ public final class LocksLifecycle implements SmartLifecycle {
 
     private volatile @Nullable SpringRedisLocks locks;
 
-    /**
-     * Sets the locks bean that this lifecycle starts and stops. Called as soon as that bean is created, before a
-     * post-processor can wrap it.
-     */
+    /** Receives the bean as soon as it is created. Injection could supply a decorator or a test's replacement. */
     public void setLocks(SpringRedisLocks created) {
         locks = created;
     }

@@ -16,41 +16,29 @@ import org.springframework.data.redis.connection.RedisConnectionFactory;
  * Makes Spring stop beans in this order at shutdown:
  * <ol>
  * <li>The beans that may take a lock while they stop.
- * <li>The locks, that is, the {@code ReactiveRedisLocks} bean. Stopping that bean waits for the application code that
- *     is still running under a lock.
- * <li>The factories whose connections that code may still need. These are all Redis connection factories, and each
+ * <li>The locks, which drain.
+ * <li>The factories whose connections the work may still need: all Redis connection factories, and each
  *     {@code ReactorResourceFactory} (used by {@code WebClient}) in the same lifecycle phase as the locks.
  * </ol>
  *
  * <p>Lifecycle phases cannot express this order, because no phase is free between the factories and the application's
- * beans. So this class adds bean dependencies. Before Spring stops a bean, it stops all beans that depend on that bean,
- * whatever their phase.
+ * beans. But before Spring stops a bean, it stops that bean's dependents, whatever their phase. So this class makes the
+ * beans of step 1 depend on the locks, and the locks, by way of {@link LocksLifecycle}, on the factories.
  *
- * <p>This class makes the locks depend on the factories, by way of the {@link LocksLifecycle} bean. It also makes the
- * beans of step 1 depend on the locks, so that Spring stops those beans first.
- *
- * <p>This class puts every bean that injects the locks into step 1. It is more careful with a bean that uses the locks
- * only indirectly, such as a message listener that calls a {@code @Locked} service. Code that is finishing under a lock
- * might call such a bean, and would find it stopped. So this class normally selects the bean only if no such code needs
- * it, and only if the bean has the same phase as the locks.
- *
- * @param locksBeanName the name of the locks bean
+ * <p>Every bean that injects the locks belongs to step 1. A bean that uses them only indirectly, such as a message
+ * listener that calls a {@code @Locked} service, is harder to place: finishing work might call it, and would find it
+ * stopped. It is normally selected only if no work needs it, and if it has the same phase as the locks.
  */
 public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, String locksBeanName)
         implements SmartLifecycle {
 
-    /** The class is referred to by name, because Spring Web and Reactor Netty are optional dependencies. */
+    /** Spring Web and Reactor Netty are optional dependencies. */
     private static final String REACTOR_RESOURCE_FACTORY_CLASS =
             "org.springframework.http.client.ReactorResourceFactory";
 
     /**
-     * Makes the {@code ReactiveRedisLocks} bean depend on its own Redis connection factory, by way of the
-     * {@link LocksLifecycle} bean. Spring then stops the locks before the factory closes its connections.
-     *
-     * <p>Call this method at startup, because adding the dependency in {@link #stop()} could be too late. Spring calls
-     * {@code stop()} in the first shutdown phase, but may stop another bean of that phase first. If the factory depends
-     * on that other bean, Spring stops the factory along with it. The connections would then be closed before
-     * {@code stop()} has run.
+     * Makes the locks depend on their own connection factory. Call this at startup, because {@link #stop()} could be
+     * too late: Spring may first stop another bean of the first phase, and with it a factory that depends on it.
      */
     public static void registerDependencyOnFactory(ConfigurableListableBeanFactory beans,
             RedisConnectionFactory locksFactory) {
@@ -67,12 +55,8 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
     }
 
     /**
-     * Sets the shutdown order by adding bean dependencies. For example, this method makes the
-     * {@code ReactiveRedisLocks} bean depend on every Redis connection factory.
-     *
-     * <p>Adding these dependencies at startup would be harmful, because Spring destroys a bean's dependents along with
-     * the bean. A running application may destroy a factory that it uses for another purpose. Spring would then also
-     * destroy the {@code ReactiveRedisLocks} bean and all beans that use it.
+     * Adds the other dependencies. At startup they would be harmful, because Spring destroys a bean's dependents along
+     * with it. An application that destroyed an unrelated factory would also destroy the locks and all their users.
      */
     @Override
     public void stop() {
@@ -84,80 +68,51 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         // even if their configuration class injects a bean that uses the locks.
         List<String> users = new ArrayList<>(orderLocksBeforeHttpResources(graph));
         users.addAll(findLockCallersToStopFirst(graph));
-        // Some beans take locks while they stop, so Spring must stop them before it shuts ReactiveRedisLocks down.
-        // Spring can start that shutdown in two ways: by stopping the ReactiveRedisLocks bean, or by stopping the
-        // LocksLifecycle bean, which forwards the call. Either may come first, so make the lock-taking beans depend on
-        // both.
+        // Spring may stop either the locks bean or LocksLifecycle first, so the users must depend on both.
         users.forEach(user -> beans.registerDependentBean(locksBeanName, user));
         for (String user : beans.getDependentBeans(locksBeanName)) {
             beans.registerDependentBean(LocksLifecycle.BEAN_NAME, user);
         }
     }
 
-    /**
-     * Returns the lifecycle beans that must stop before the {@code ReactiveRedisLocks} bean, because they may take a
-     * lock while they stop.
-     */
     private List<String> findLockCallersToStopFirst(BeanDependencyGraph graph) {
         List<String> lockUsers = new ArrayList<>(graph.findSingletonNames(ShutdownOrderRegistrar::hasLockedMethods));
         lockUsers.add(locksBeanName);
         int phase = graph.lifecyclePhase(LocksLifecycle.BEAN_NAME);
-        // ReactiveRedisLocks depends on a Redis connection factory, and that dependency can make it stop too early.
-        // Within a phase, Spring normally stops beans in the order of their definitions. Suppose that this order is:
-        // the factory, a message listener, ReactiveRedisLocks. Because of the dependency, Spring stops
-        // ReactiveRedisLocks first of the three, and the listener can no longer take locks. The aim here is only to
-        // restore the original order for beans like that listener. So examine just the beans of the same phase that are
-        // defined before ReactiveRedisLocks.
+        // Within a phase, Spring normally stops beans in the order of their definitions. The dependency on a factory
+        // turns "factory, listener, locks" into "locks, factory, listener", and the listener can no longer take locks.
+        // The aim is only to restore its place, so only the beans of that phase that precede the locks are examined.
         return graph.lifecycleBeansByDescendingPhase().stream().filter(bean -> graph.lifecyclePhase(bean) == phase)
                 .takeWhile(bean -> !isLocksBean(bean))
                 .filter(bean -> isLockCallerUnneededByWork(graph, bean, lockUsers)).toList();
     }
 
     /**
-     * Returns whether the given bean may take locks through other beans, and can safely be stopped while code under a
-     * lock is still finishing. An example is a message listener that calls a {@code @Locked} service, and that no other
-     * bean calls. The result is true only if both of these conditions hold:
-     * <ul>
-     * <li>The given bean depends, directly or indirectly, on the {@code ReactiveRedisLocks} bean or on a bean with
-     *     {@code @Locked} methods.
-     * <li>No bean that depends on the given bean has its own way to take a lock. Such a dependent could take a lock
-     *     first, and then call the stopped bean while it holds that lock. A dependent that takes locks only by calling
-     *     the given bean is harmless, because it holds no lock when it makes that call.
-     * </ul>
+     * Returns whether a bean takes locks only through other beans, and can be stopped while work is still finishing.
+     * None of its dependents may have its own way to take a lock, because it could then call the stopped bean under
+     * that lock. A dependent that takes locks only through this bean holds none when it calls it.
      *
-     * @param lockUsers the {@code ReactiveRedisLocks} bean and the beans with {@code @Locked} methods. The result is
-     *     false for each of them.
+     * @param lockUsers the locks bean and the beans with {@code @Locked} methods
      */
     private boolean isLockCallerUnneededByWork(BeanDependencyGraph graph, String bean, List<String> lockUsers) {
         Set<String> otherUsers = graph.withTransitiveDependents(lockUsers, other -> !other.equals(bean));
         return !lockUsers.contains(bean)
                 && !Collections.disjoint(otherUsers, List.of(beans.getDependenciesForBean(bean)))
                 && graph.withTransitiveDependents(List.of(bean), any -> true).stream()
-                        // Spring may stop this bean before ReactiveRedisLocks only if no running @Locked method can
-                        // still call the bean. So check every bean that depends on it. A dependent that is a prototype,
-                        // scoped bean or factory bean cannot be inspected here. To be safe, assume that such a
-                        // dependent has @Locked methods, and return false.
+                        // A prototype, scoped bean or factory bean cannot be inspected here, so it is assumed to have
+                        // @Locked methods.
                         .allMatch(dependent -> graph.isPlainSingleton(dependent) && !otherUsers.contains(dependent));
     }
 
     /**
-     * Makes Spring stop the {@code ReactiveRedisLocks} bean before each {@code ReactorResourceFactory} that has the
-     * same lifecycle phase. Code that is finishing under a lock may still need the factory's {@code WebClient}
-     * connections.
+     * Makes the locks depend on the HTTP resources, which may move the locks ahead of other beans too.
      *
-     * <p>To get this order, Spring may have to stop {@code ReactiveRedisLocks} earlier, and thus ahead of other beans
-     * too. For example, the order "factory, message listener, locks" becomes "locks, factory, message listener". The
-     * listener could then no longer take a lock while it stops.
-     *
-     * @return the beans that, like the listener, used to stop before {@code ReactiveRedisLocks} and would now stop
-     *     after it. The caller must move these beans ahead of {@code ReactiveRedisLocks} again. The list leaves out
-     *     the beans that the locks depend on, such as the factory.
+     * @return the overtaken beans, which the caller must move ahead of the locks again. The beans that the locks depend
+     *     on are left out.
      */
     private List<String> orderLocksBeforeHttpResources(BeanDependencyGraph graph) {
         List<String> overtaken = new ArrayList<>(findBeansStoppedBeforeLocks(graph));
-        // Make ReactiveRedisLocks depend on a ReactorResourceFactory only if both beans have the same lifecycle phase.
-        // Spring stops a bean's dependents before the bean itself. If the factory stopped in an earlier phase, Spring
-        // would thus stop ReactiveRedisLocks in that earlier phase too, while other beans may still need locks.
+        // A factory of an earlier phase would stop the locks in that phase, while other beans may still need them.
         graph.findSingletonNames(ShutdownOrderRegistrar::isReactorResourceFactory).stream()
                 .filter(factory -> graph.lifecyclePhase(factory) == graph.lifecyclePhase(LocksLifecycle.BEAN_NAME))
                 .forEach(factory -> beans.registerDependentBean(factory, LocksLifecycle.BEAN_NAME));
@@ -189,16 +144,13 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         return false;
     }
 
-    /**
-     * Always returns true, so that Spring calls {@link #stop()} even if the startup fails before it reaches this bean's
-     * phase.
-     */
+    /** Spring must call {@link #stop()} even if the startup fails before it reaches this bean's phase. */
     @Override
     public boolean isRunning() {
         return true;
     }
 
-    /** Returns the phase that Spring stops first, so that this bean can still change the order of the later phases. */
+    /** Spring stops this phase first, so this bean can still change the order of the later phases. */
     @Override
     public int getPhase() {
         return Integer.MAX_VALUE;

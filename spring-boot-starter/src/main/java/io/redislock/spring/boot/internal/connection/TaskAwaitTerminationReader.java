@@ -20,10 +20,6 @@ public final class TaskAwaitTerminationReader {
     private TaskAwaitTerminationReader() {
     }
 
-    /**
-     * Returns the longer of the await-termination periods of Spring Boot's task scheduler and task executor, or zero if
-     * neither is configured to await termination.
-     */
     public static Duration readAwaitTerminationPeriod(Environment environment) {
         Binder binder = Binder.get(environment);
         return Stream.of("spring.task.scheduling.shutdown", "spring.task.execution.shutdown")
