@@ -12,8 +12,8 @@ import org.springframework.boot.context.properties.source.ConfigurationPropertyN
 import org.springframework.boot.context.properties.source.InvalidConfigurationPropertyValueException;
 
 /**
- * A bind handler that improves the error message if a duration or number property of the locks is set to a boolean, as
- * in {@code redislock.auto-renew=true}. It only rewords binding failures, and never causes one.
+ * Rewords the binding failure of a duration or number that is set to a boolean, as in
+ * {@code redislock.auto-renew=true}. It never causes a failure.
  */
 public final class BooleanForNumberErrorRewriter extends AbstractBindHandler {
 

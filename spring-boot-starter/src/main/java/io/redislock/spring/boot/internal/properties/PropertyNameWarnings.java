@@ -25,20 +25,13 @@ public final class PropertyNameWarnings {
 
     private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
     /**
-     * Matches a property name whose prefix resembles {@code redislock}, such as {@code spring.redis-lock.expiry}. The
-     * name must first be put in lower case and stripped of separators.
-     * <ul>
-     * <li>Group 1 is a leading Actuator part such as "management" or "managementhealth", if there is one.
-     * <li>Group 2 is the text after "redislock".
-     * <li>Group 3 is group 2 without a leading "s", in case the prefix was misspelled "redislocks".
-     * </ul>
+     * Matches a name whose prefix resembles {@code redislock}, such as {@code spring.redis-lock.expiry}, after
+     * {@link #toLowerCaseAlphanumeric}. Group 1 is a leading Actuator part, if any. Group 2 is the text after
+     * "redislock", and group 3 is that text without a leading "s".
      */
     private static final Pattern SIMILAR_PREFIX = Pattern.compile(
             "(?:spring(?:boot|data)?|(management(?:health|endpoints?)?))?(?:reactive)?redislock(s?(.+))");
-    /**
-     * Matches the valid Actuator properties whose prefix resembles {@code redislock}, which need no warning. The
-     * pattern applies to names that {@link #toLowerCaseAlphanumeric} has normalized.
-     */
+    /** Matches the valid Actuator properties, normalized in the same way. */
     private static final Pattern ACTUATOR_PROPERTIES = Pattern.compile(
             "management(?:healthredislockenabled|endpointredislocks(?:enabled|access|cachetimetolive))");
     private static final Pattern SEPARATOR = Pattern.compile("\\P{Alnum}");
@@ -47,13 +40,7 @@ public final class PropertyNameWarnings {
     private final List<ConfigurationPropertyName> knownProperties;
     private final List<ConfigurationPropertyName> listProperties;
 
-    /**
-     * Creates a checker for the properties in the environment.
-     *
-     * @param knownProperties the names of all valid {@code redislock} properties
-     * @param listProperties the known properties that are lists, and so can also be set with an index, as in
-     *     {@code name[0]}
-     */
+    /** The {@code listProperties} are the known properties that also take an index, as in {@code name[0]}. */
     public PropertyNameWarnings(Environment environment, List<ConfigurationPropertyName> knownProperties,
             List<ConfigurationPropertyName> listProperties) {
         this.environment = environment;
@@ -81,22 +68,16 @@ public final class PropertyNameWarnings {
     }
 
     /**
-     * Returns a hint on how to correct a property that seems meant for the locks but has the wrong prefix, such as
-     * {@code spring.redis-lock.expiry}. Returns empty for any other property.
-     *
-     * <p>A prefix that resembles {@code redislock} is not enough, because it may belong to another library. A hint is
-     * given only if the rest of the name, here {@code expiry}, is also a property of this library. Actuator properties
-     * are an exception: an invalid name such as {@code management.redislock.foo} gets a hint whatever its ending.
+     * A similar prefix may belong to another library, so a hint is given only if the rest of the name is a known
+     * property. An invalid Actuator name, such as {@code management.redislock.foo}, gets a hint whatever its ending.
      */
     private Optional<String> createHintForWrongPrefix(ConfigurationPropertyName name) {
         Matcher similar = SIMILAR_PREFIX.matcher(toLowerCaseAlphanumeric(name));
         if (!similar.matches() || ACTUATOR_PROPERTIES.matcher(similar.group()).matches()) {
             return Optional.empty();
         }
-        // Property names are compared without their dots and dashes, so an "s" that follows "redislock" is ambiguous:
-        // - In "redislocksexpiry" (from redislocks.expiry), the "s" is a typo in the prefix.
-        // - In "redislocksingleflightwait" (from redis-lock.single-flight-wait), the "s" begins the word "single".
-        // So look the name up both with and without that "s".
+        // Without separators, an "s" after "redislock" is ambiguous: it is a typo in redislocks.expiry, but begins a
+        // word in redis-lock.single-flight-wait.
         List<String> readings = List.of(PREFIX + similar.group(2), PREFIX + similar.group(3));
         Optional<ConfigurationPropertyName> meant =
                 knownProperties.stream().filter(knownName -> readings.contains(toLowerCaseAlphanumeric(knownName)))
@@ -104,12 +85,8 @@ public final class PropertyNameWarnings {
         if (meant.isPresent() && valueRefersTo(meant.get(), name)) {
             return Optional.empty();
         }
-        // The usual hint tells the user to write redislock.<rest of the name>. For a wrong name that starts with
-        // "management", that hint does not work in two cases:
-        // - The rest of the name is not a known lock property, so there is no name to suggest.
-        // - The rest is "enabled". With management.redislock.enabled=false, the user probably wants to disable the
-        //   health indicator. The suggested redislock.enabled=false would disable the locks themselves.
-        // In both cases, explain instead where the locks, the health indicator and the endpoint are configured.
+        // management.redislock.enabled=false is probably meant for the health indicator. The usual hint,
+        // redislock.enabled, would disable the locks themselves.
         if (similar.group(1) != null && (meant.isEmpty() || similar.group(3).equals("enabled"))) {
             return Optional.of("Locks are configured under redislock, their health indicator by "
                     + "management.health.redislock.enabled, and their endpoint under management.endpoint.redislocks.");

@@ -81,10 +81,7 @@ public final class PropertyValueWarnings {
         }
     }
 
-    /**
-     * Warns if an entry of {@code redislock.single-flight-caches} looks like a syntax mistake instead of a cache's
-     * name. Whether a cache of that name exists is not checked, because caches can be created later.
-     */
+    /** Whether a cache of that name exists is not checked, because caches can be created later. */
     public static void warnIfCacheNameSuspicious(String name) {
         String warning = "redislock.single-flight-caches contains %s, which selects only a cache of exactly that "
                 + "name. %s";
