@@ -8,11 +8,7 @@ import java.time.Duration;
 import java.util.function.Function;
 import reactor.core.publisher.Mono;
 
-/**
- * An {@code InspectionStore} that works on an {@link InMemoryRedisSession} instead of Redis. It reads the leases on a
- * key, and reads and writes the notes that tell operators which instance holds a lease. A subclass implements
- * {@link #send}, which decides how a command reaches the session.
- */
+/** An {@code InspectionStore} on an {@link InMemoryRedisSession}. A subclass decides how a command gets there. */
 public abstract class InMemoryInspectionStore implements InspectionStore {
 
     protected abstract <T> Mono<T> send(String key, Duration timeout, Function<InMemoryRedisSession, T> command);

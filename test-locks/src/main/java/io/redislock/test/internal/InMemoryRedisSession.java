@@ -16,15 +16,14 @@ import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * An in-memory model of the commands that one client sends to Redis. Each command gives the same reply as the library's
+ * An in-memory model of the commands that one client sends to Redis. Each command gives the same reply as the
  * corresponding Lua script, and reads and writes keys in the same order. This class is not thread-safe.
  *
- * <p>The library's own tests use a subclass that adds Redis's client tracking. {@code ModelAgainstRedisTest} checks
- * that the subclass behaves like a real Redis.
+ * <p>The library's own tests use a subclass that adds tracking, and {@code ModelAgainstRedisTest} checks it against a
+ * real Redis.
  */
 public class InMemoryRedisSession {
 
-    /** The value of {@code expiresAtNanos} for a key that never expires. */
     private static final long NO_EXPIRY = Long.MAX_VALUE;
 
     record Entry(String value, long expiresAtNanos, @Nullable InMemorySharedKey shared) {
@@ -34,21 +33,13 @@ public class InMemoryRedisSession {
     private final LongSupplier clock;
     private long fencingClockOriginMicros = 1_700_000_000_000_000L;
 
-    /**
-     * Creates a session that works on the given keys.
-     *
-     * @param clock supplies the time in nanoseconds. It must count up from zero, so that times can be compared as plain
-     *     numbers.
-     */
+    /** The clock must count nanoseconds up from zero, so that times can be compared as plain numbers. */
     InMemoryRedisSession(Map<String, Entry> entries, LongSupplier clock) {
         this.entries = entries;
         this.clock = clock;
     }
 
-    /**
-     * Moves the clock from which fencing tokens are derived forward, or backward if the step is negative. The expiry of
-     * keys is not affected.
-     */
+    /** Moves the clock from which fencing tokens are derived. The expiry of keys is not affected. */
     public void shiftFencingClock(Duration step) {
         fencingClockOriginMicros += step.toNanos() / 1_000;
     }
@@ -113,8 +104,8 @@ public class InMemoryRedisSession {
     }
 
     /**
-     * Models {@code GET}. In a real Redis, the value of a read lock or a semaphore is a header that names the kind of
-     * lock, followed by the list of holders. This model returns only the header.
+     * Models {@code GET}. For a shared key, it returns only the header that names the kind of lock, without the holders
+     * that follow it in a real Redis.
      */
     public Optional<String> get(String key) {
         return Optional.ofNullable(readAndTrack(key)).map(Entry::value);
@@ -153,13 +144,7 @@ public class InMemoryRedisSession {
                 : AcquireReply.heldByReaders(shared.timeUntilLastHolderExpires());
     }
 
-    /**
-     * Returns the object that lists the holders of a read lock or a semaphore on a Redis key. If the key is free,
-     * returns a new object without holders.
-     *
-     * @param key the Redis key's name, together with the kind of lock that is requested
-     * @return {@code null} if the request is for an exclusive lock, or if a different kind of lock is held
-     */
+    /** Returns {@code null} if the request is for an exclusive lock, or if a different kind of lock is held. */
     @Nullable InMemorySharedKey findOrCreateSharedKey(LockKey key, @Nullable Entry held) {
         if (!key.sharing().isShared()) {
             return null;
@@ -212,8 +197,7 @@ public class InMemoryRedisSession {
             delete(key.onTheWire());
         } else {
             set(key.onTheWire(), entry);
-            // A write ends Redis's client tracking of a key. The key is read again, so that this client is still
-            // notified of the next change.
+            // A write ends the tracking of a key, so the key is read again.
             readAndTrack(key.onTheWire());
         }
     }
@@ -240,11 +224,7 @@ public class InMemoryRedisSession {
         entries.put(key, entry);
     }
 
-    /**
-     * Reads a key like {@link #getUnlessExpired}. Commands use this method where a real Redis would start client
-     * tracking, that is, would notify this client of the key's next change. This class tracks nothing; a subclass
-     * overrides the method to do so.
-     */
+    /** Reads a key where a real Redis would start tracking it. A subclass adds the tracking. */
     @Nullable Entry readAndTrack(String key) {
         return getUnlessExpired(key);
     }

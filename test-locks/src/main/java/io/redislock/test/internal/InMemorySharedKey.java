@@ -11,10 +11,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.function.LongSupplier;
 
-/**
- * An in-memory model of the leases that readers or permits hold on one key, as {@code shared.lua} keeps them in Redis.
- * This class is not thread-safe.
- */
+/** The leases on a shared key, as {@code shared.lua} keeps them in Redis. This class is not thread-safe. */
 final class InMemorySharedKey {
 
     private final SharingMode sharing;
@@ -30,7 +27,6 @@ final class InMemorySharedKey {
         return sharing;
     }
 
-    /** Returns the time at which the last lease expires, which is also when the key expires. */
     long latestLeaseExpiryNanos() {
         return pruneAndGetLeases().values().stream().max(Long::compare).orElse(Long.MIN_VALUE);
     }
@@ -78,10 +74,7 @@ final class InMemorySharedKey {
         return AcquireReply.busy(Duration.ofNanos(Math.max(0, nextFreeNanos - nanoClock.getAsLong())));
     }
 
-    /**
-     * Sets the expiry of the owner's lease, adding the lease if it is missing. Returns false, and changes nothing, if
-     * {@code neverShorten} is set and the lease already lasts at least that long.
-     */
+    /** Returns false, and changes nothing, if {@code neverShorten} is set and the lease already lasts that long. */
     boolean tryAddOrUpdateLease(String owner, Duration expiry, boolean neverShorten) {
         long deadline = nanoClock.getAsLong() + expiry.toNanos();
         if (neverShorten && pruneAndGetLeases().getOrDefault(owner, Long.MIN_VALUE) >= deadline) {

@@ -8,23 +8,19 @@ import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
 
 /**
- * The time source of the in-memory locks. It uses Reactor's clock and timers, with one exception: when a test makes a
- * holder lose its lock, the holder is notified on the test's own thread. On a timer thread, the notification would race
- * with the test's next line, and the work could take another step after its lock was lost.
+ * The time source of the in-memory locks. It uses Reactor's clock and timers, except that a loss which a test causes is
+ * announced on the test's own thread. On a timer, the announcement would race with the test's next line, and the work
+ * could take another step after its lock was lost.
  *
- * <p>The notification cannot run immediately, because it runs the application's cancel handlers, and the library may
- * notice the loss inside a {@code synchronized} block. It is therefore queued, and runs as soon as the test's change to
- * the in-memory store has returned.
+ * <p>The announcement is queued until the test's change has returned, because it runs the application's cancel
+ * handlers, and the engine may notice the loss under a monitor.
  */
 public final class SameThreadLossNotifyingTimeSource implements TimeSource {
 
     private final ReactorClock clock = new ReactorClock();
     private final ThreadLocal<@Nullable Queue<Runnable>> pendingAnnouncements = new ThreadLocal<>();
 
-    /**
-     * Runs a test's change to the in-memory store, such as deleting a key. Afterwards, notifies the holders that have
-     * lost their locks, on the calling thread. A holder's loss handler may call this method again.
-     */
+    /** Runs a test's change to the store, such as deleting a key. A loss handler may call this method again. */
     public void runAndAnnounceLosses(Runnable change) {
         Queue<Runnable> enclosing = pendingAnnouncements.get();
         Queue<Runnable> announcements = new ArrayDeque<>();
