@@ -26,9 +26,8 @@ import reactor.core.CoreSubscriber;
 import reactor.util.context.Context;
 
 /**
- * One call that acquires a lock. This class holds what the call requests, and reports the outcome to the call's
- * subscriber and to the lock listeners. The state for waiting on a busy lock is in {@link Waiter}, which is a subclass
- * so that each call needs only one object.
+ * One call that acquires a lock. This class holds the request, and reports the outcome to the subscriber and the
+ * listeners. The state for waiting is in {@link Waiter}, which is a subclass so that each call needs only one object.
  *
  * <p>A call ends through exactly one of {@link #signalAcquired}, {@link #signalNotAcquired}, {@link #signalUnavailable}
  * and {@link #reportAbandoned}. These methods must be called without holding the monitor of the key's
@@ -50,13 +49,11 @@ abstract class AcquireCall {
     private AdmissionControl.@Nullable PendingCallCategory admissionSlot;
     private @Nullable Runnable waitingCallback;
     private volatile boolean cancelled;
-    /** The lease that is withheld from this call until replicas acknowledge it. Null until there is such a lease. */
     volatile @Nullable GrantAwaitingReplicas grantAwaitingReplicas;
     private long attempts;
     private boolean hasWaited;
     /**
-     * Tasks that have yet to run, each of which tells the listener about one attempt that found the key busy. The field
-     * is {@code null} if there are none. Changed only under this object's monitor.
+     * The pending notifications for the listeners, or null if there are none. Changed only under this object's monitor.
      */
     private volatile @Nullable List<Runnable> unreportedBusyAttempts;
 
@@ -71,22 +68,15 @@ abstract class AcquireCall {
     }
 
     /**
-     * Sets a task to run when this call begins to wait for a busy key, for example a check for deadlocks. Set the task
-     * before subscribing.
-     *
-     * <p>The task also runs when the call gives up on a busy key. The application may then retry the call in a loop,
-     * which can deadlock just as waiting can.
+     * Sets a task, such as a check for deadlocks, to run when this call begins to wait. Set it before subscribing. The
+     * task also runs when the call gives up on a busy key, because retrying the call in a loop can deadlock just as
+     * waiting can.
      */
     public void setWaitingCallback(Runnable task) {
         waitingCallback = task;
     }
 
-    /**
-     * Stores the subscriber, and counts this call against the limit on unfinished calls. If that limit refuses the
-     * call, or Redis is known to be unreachable, this method signals an error to the subscriber and returns false.
-     *
-     * @param waitersAhead the number of calls that already wait for the key
-     */
+    /** Signals an error and returns false if the call is refused, or Redis is known to be unreachable. */
     boolean tryAdmit(CoreSubscriber<? super HeldLease> actual, int waitersAhead) {
         subscriber = actual;
         CallContext call = CallContext.of(subscriberContext());
@@ -128,15 +118,11 @@ abstract class AcquireCall {
                 || CallContext.of(subscriberContext()).hasAdmissionPriority());
     }
 
-    /** Returns whether this call acquires the lock for a candidate in a leader election. */
     boolean isLeaderCandidate() {
         return leaderCandidate;
     }
 
-    /**
-     * Returns whether this call must fail because the {@code ReactiveRedisLocks} instance is closing. In the first
-     * phase of closing, work that already runs under a lock may finish, so calls from such work are not rejected yet.
-     */
+    /** The drain still accepts a call from running work. */
     boolean isRejectedByClosing() {
         return environment.shutdown().mustRejectAcquisition(nested);
     }
@@ -149,9 +135,6 @@ abstract class AcquireCall {
         return Duration.ofNanos(environment.nowNanos() - startNanos);
     }
 
-    /**
-     * Returns the error for using one key both as a semaphore and as an ordinary lock or read lock.
-     */
     IllegalStateException incompatibleKindError() {
         return new IllegalStateException("The key " + WireText.shown(key.name())
                 + (options.permits().isPresent() ? " has no permits: it is held as an ordinary lock or a read lock"
@@ -164,15 +147,13 @@ abstract class AcquireCall {
         attempts++;
     }
 
-    /** Returns whether this call has found the lock busy and gone on to wait for it. */
     boolean hasWaited() {
         return hasWaited;
     }
 
     /**
-     * Records that an attempt found the key busy, and queues a notification for the listeners. Whichever thread
-     * delivers this call's result runs the queued notifications first, so that listeners hear of the attempts before
-     * the result.
+     * Queues a notification for the listeners. The thread that delivers this call's result runs the queued
+     * notifications first, so that listeners hear of the attempts before the result.
      */
     synchronized void recordBusyAttemptForListeners(boolean mayWait) {
         long attempt = attempts;
@@ -198,15 +179,14 @@ abstract class AcquireCall {
     }
 
     /**
-     * Emits the lease to the subscriber. Unlike the other signals, this one stays on the event loop even when the loop
-     * is overloaded, because renewal of the lease does not start until the subscriber has it.
+     * Unlike the other signals, this one stays on the event loop even when the loop is overloaded, because renewal does
+     * not start until the subscriber has the lease.
      */
     void signalAcquired(HeldLease lease) {
         environment.signals().runOffTimerThread(bindToCallerTrace(() -> {
             flushBusyReports();
             listener().acquired(options.name(), key.name(), timeWaited(), attempts);
-            // Once begin() has run, the listeners may be told that the lease is lost. So it must come after the call
-            // above, which tells them that the lease was acquired.
+            // Once begin() has run, the listeners may hear of a loss, so they must have heard of the acquisition.
             lease.begin(subscriberContext());
             releaseSlotAndReportWaitEnded();
             subscriber().onNext(lease);
@@ -215,11 +195,10 @@ abstract class AcquireCall {
     }
 
     /**
-     * Ends the call because the key stayed busy: completes empty or fails with a {@link LockNotAcquiredException}.
+     * Ends the call because the key stayed busy.
      *
      * @param holderRemaining the time left on the holder's lease, or {@code null} if it has no expiry or is not known
      * @param heldHereFor how long a holder in this process has had the lock, or {@code null} if the holder is elsewhere
-     * @param neverExpires whether the key is known to have no expiry
      */
     void signalNotAcquired(@Nullable Duration holderRemaining, @Nullable Duration heldHereFor, boolean neverExpires) {
         dispatchSignal(() -> {
@@ -245,12 +224,10 @@ abstract class AcquireCall {
     void signalUnavailable(Throwable reason) {
         Throwable failure = Unavailable.unavailable(key, reason);
         dispatchSignal(() -> {
-            // If this call failed because of Redis, the library records an outage, which lasts until a later command
-            // succeeds. Choose which kind of command must succeed:
-            // - If getCause() is null, as after the library's own timeout, Redis normally just has to reply again. So
-            //   an attempt to acquire a lock is enough, even if the reply is "busy".
-            // - Otherwise the cause may be an error reply such as "out of memory". In that state, Redis rejects writes
-            //   but can still reply "busy". So only a successful write proves that Redis has recovered.
+            // A failure of Redis starts an outage, which lasts until a command of this kind succeeds. Without a cause,
+            // as after the library's own timeout, Redis normally just has to reply again, even with "busy". But a cause
+            // may be an error reply such as "out of memory". Redis then rejects writes but can still reply "busy", so
+            // only a successful write proves that it has recovered.
             CallKind kind = reason.getCause() == null ? CallKind.ATTEMPT : CallKind.WRITE;
             environment.signals().outages().onFailure(kind, key.name(), reason);
             if (failure instanceof LockUnavailableException unavailable) {
@@ -276,9 +253,8 @@ abstract class AcquireCall {
     }
 
     /**
-     * Wraps a task that notifies the subscriber or the listeners, so that the task runs in the tracing context of this
-     * call. Another call often triggers the task, for example by releasing the lock. Without the wrapper, the listeners
-     * would then run in that other call's trace.
+     * Another call often triggers the signal, for example by releasing the lock. The listeners must not run in that
+     * call's trace.
      */
     private Runnable bindToCallerTrace(Runnable signal) {
         return subscriber == null ? signal : CallerTracingContext.bindToCallerTrace(subscriberContext(), signal);

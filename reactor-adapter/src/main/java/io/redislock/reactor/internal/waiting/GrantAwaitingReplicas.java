@@ -13,11 +13,11 @@ import reactor.core.Disposables;
 
 /**
  * Withholds an acquired lease from its caller until the replicas have acknowledged it, and releases the lease if they
- * do not.
+ * do not. An acknowledgment, a failure, a loss and a cancellation can race, and only the first decides the outcome.
  *
- * <p>During this wait, the {@link LockEntry} already treats the acquire command as finished and the lease as held.
- * Otherwise, slow replicas would look like a primary that does not reply: the command would count against the limit on
- * unanswered commands, and the key's other waiters would time out.
+ * <p>During this wait, the {@link LockEntry} already treats the attempt as finished and the lease as held. Otherwise,
+ * slow replicas would look like a primary that does not reply: the attempt would count as in flight, and the key's
+ * other waiters would time out.
  */
 final class GrantAwaitingReplicas {
 
@@ -32,11 +32,7 @@ final class GrantAwaitingReplicas {
         this.lease = lease;
     }
 
-    /**
-     * Starts waiting for the replicas to acknowledge the lease.
-     *
-     * @param timeout the time left of the caller's command timeout
-     */
+    /** The {@code timeout} is what remains of the caller's command timeout. */
     void awaitAcknowledgement(Answer<?> answer, Duration timeout) {
         caller.grantAwaitingReplicas = this;
         if (caller.isCancelled()) {
@@ -46,8 +42,7 @@ final class GrantAwaitingReplicas {
         Duration remaining = lease.lease().remaining();
         lossSubscription.update(lease.lost().subscribe(reason -> failIfUndecided(lossError(reason))));
         Duration waitLimit = remaining.compareTo(timeout) < 0 ? remaining : timeout;
-        // It is enough to confirm that the lease's owner value has reached the replicas. A replica that has it also has
-        // the expiry and the fencing token.
+        // It is enough to confirm the owner value: a replica that has it also has the expiry and the fencing token.
         acknowledgementSubscription.update(lease.leases().newReplicaWait(lease.ownedKey(), waitLimit)
                 .awaitAcrossReconnects(answer, Duration.ZERO, null)
                 .subscribe(this::deliverOrFailGrant, this::failIfUndecided, null, caller.subscriberContext()));
@@ -89,10 +84,6 @@ final class GrantAwaitingReplicas {
         }
     }
 
-    /**
-     * Ends the wait for the replicas, and returns true only to the first caller. An acknowledgment, a failure, a loss
-     * and a cancellation can race, and only one of them may decide the outcome.
-     */
     private boolean tryClaimOutcome() {
         if (outcomeClaimed.getAndSet(true)) {
             return false;

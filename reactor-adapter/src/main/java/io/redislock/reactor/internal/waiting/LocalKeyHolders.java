@@ -19,10 +19,7 @@ final class LocalKeyHolders {
     private @Nullable HeldLease oldest;
     /** The leases other than the oldest. Null until a second reader or permit holder is added. */
     private @Nullable Set<HeldLease> others;
-    /**
-     * Whether all holders have been told to verify their leases in Redis since the key last changed. A change of the
-     * key makes the earlier results outdated, so each change notification resets this flag.
-     */
+    /** Whether all holders have been told to verify their leases since the key last changed. */
     private boolean allChecked;
 
     @Nullable HeldLease oldest() {
@@ -52,10 +49,7 @@ final class LocalKeyHolders {
         return oldest != null && !oldest.sharing().isAllowedOnSameKeyAs(waiter.sharing());
     }
 
-    /**
-     * Adds a newly acquired lease. Earlier leases that cannot coexist with it must have lost the key without noticing,
-     * so they are removed and told of their loss.
-     */
+    /** Earlier leases that cannot coexist with the new one must have lost the key without noticing. */
     void addAndDisplaceIncompatibleHolders(HeldLease lease, Steps steps) {
         if (oldest != null && lease.sharing().isShared() && lease.sharing().kind() == oldest.sharing().kind()) {
             if (others == null) {
@@ -71,10 +65,6 @@ final class LocalKeyHolders {
         others = null;
     }
 
-    /**
-     * Hands the lease that is being released to the first waiter, without releasing the key in Redis. Returns false if
-     * a handoff is not possible.
-     */
     boolean tryHandOff(HolderRelease release, WaitQueue waiters, Steps steps) {
         Waiter next = waiters.first();
         if (next == null || next.isRejectedByClosing() || oldest != release.held()) {
@@ -92,7 +82,6 @@ final class LocalKeyHolders {
         return true;
     }
 
-    /** Removes the lease, and returns whether it was one of the holders. */
     boolean remove(HeldLease lease) {
         if (lease != oldest) {
             return others != null && others.remove(lease);
@@ -106,9 +95,8 @@ final class LocalKeyHolders {
     }
 
     /**
-     * Makes the oldest holder in this process check that it still owns its lease, after the key has changed in Redis.
-     * One holder is enough to detect a deletion of the key; if its lease is lost, the others check theirs too. Checking
-     * all holders each time would be too costly, because a key with readers or permits changes constantly.
+     * After a change of the key, one holder is enough to detect a deletion; if its lease is lost, the others check
+     * theirs too. Checking all holders each time would be too costly, because a shared key changes constantly.
      */
     void checkOwnershipOfOldest(Steps steps) {
         allChecked = false;
@@ -122,10 +110,7 @@ final class LocalKeyHolders {
         allLeases().forEach(holder -> steps.then(holder::keyChanged));
     }
 
-    /**
-     * Removes a lost lease, and makes the other holders verify theirs, because the cause of the loss, such as a
-     * deletion of the key, may have ended their leases too.
-     */
+    /** The cause of a loss, such as a deletion of the key, may have ended the other leases too. */
     void removeLostLeaseAndVerifyOthers(HeldLease lease, Steps steps) {
         if (!remove(lease)) {
             return;
@@ -133,9 +118,7 @@ final class LocalKeyHolders {
         if (!allChecked) {
             checkOwnershipOfAll(steps);
         } else if (oldest != null) {
-            // All holders were already told to verify their leases, and Redis has reported no change of the key since.
-            // But Redis does not report every change, so the key may have been deleted in the meantime. A deletion ends
-            // all leases at once, so one check is enough to detect it: only the oldest holder verifies again.
+            // Redis does not report every change, so the key may have been deleted since all holders were checked.
             steps.then(oldest::keyChanged);
         }
     }

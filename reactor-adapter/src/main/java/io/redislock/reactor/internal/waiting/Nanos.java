@@ -2,16 +2,13 @@ package io.redislock.reactor.internal.waiting;
 
 import java.time.Duration;
 
-/**
- * Constants and arithmetic for points in time. In this package, a point in time is a number of nanoseconds on the scale
- * of {@link WaitEnvironment#nowNanos}.
- */
+/** In this package, a point in time is a number of nanoseconds on the scale of {@link WaitEnvironment#nowNanos}. */
 final class Nanos {
 
     static final long NEVER = Long.MAX_VALUE;
-    /** The cap on durations. It is far longer than any wait, yet short enough not to overflow in nanoseconds. */
+    /** This cap is far longer than any wait, yet short enough not to overflow in nanoseconds. */
     static final Duration MAX_DURATION = Duration.ofDays(10_000);
-    /** The resolution of {@code PTTL}. A key can outlive the time that {@code PTTL} reports by up to this much. */
+    /** A key can outlive the time that {@code PTTL} reports by up to this much. */
     static final long PTTL_RESOLUTION_NANOS = Duration.ofMillis(1).toNanos();
 
     private Nanos() {

@@ -10,19 +10,16 @@ import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 
 /**
- * The collaborators that all keys and waiters of one {@link LockTable} use. Each key and waiter holds one reference to
- * this record instead of a field for each collaborator, which saves memory.
+ * The collaborators of all keys and waiters of one {@link LockTable}. One reference to this record takes less memory in
+ * each of them than a field for each collaborator.
  */
 record WaitEnvironment(LockStore store, TimeSource clock, long originNanos, ShutdownPhaseTracker shutdown,
         AdmissionControl admission, CallbackThreadChooser signals, CrossProcessQueueManager queues,
         PerSubjectThrottle dataKeyWarningLimit) {
 
     /**
-     * Creates the record with the default value of {@code dataKeyWarningLimit}, which allows warnings for at most three
-     * keys a day.
-     *
-     * <p>The library warns when a lock's key is busy and has no expiry, because such a key may hold application data
-     * instead of a lock. One naming mistake can cause any number of such collisions, so the warnings are limited.
+     * Limits the warning that a busy key may hold application data to three keys a day, because one naming mistake can
+     * cause any number of such collisions.
      */
     WaitEnvironment(LockStore store, TimeSource clock, long originNanos, ShutdownPhaseTracker shutdown,
             AdmissionControl admission, CallbackThreadChooser signals, CrossProcessQueueManager queues) {

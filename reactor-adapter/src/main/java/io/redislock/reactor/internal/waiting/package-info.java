@@ -4,6 +4,9 @@
  * {@link LockEntry}, which receives the events of one key, and {@link KeyWaiters}, which decides what follows from
  * them.
  *
+ * <p><b>Waiters.</b> A waiter becomes <i>due</i> ({@code AWAITING}) when it arrives, after each retry delay, and at its
+ * wait limit. It stays due until it gets the lock, an error or "busy". Between those times it <i>sleeps</i>.
+ *
  * <p><b>The rules of waiting.</b> Comments cite these rules by number. {@code docs/architecture.md} states them in
  * full, and {@code WaitingPolicyTest} has a test under each rule's name.
  * <ol>
@@ -33,7 +36,7 @@
  *
  * <p><b>Readers and permits.</b> On a shared key, one attempt acquires leases for up to 64 waiters
  * ({@link WaitQueue#servedWith}). Readers that overlap might never free the key, so a writer that waits for them adds a
- * mark to the key, which bars new readers.
+ * <i>mark</i> to the key, which bars new readers.
  */
 @NullMarked
 package io.redislock.reactor.internal.waiting;
