@@ -10,13 +10,10 @@ import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 
 /**
- * The place of this process in the queue of processes that wait for one lock. Each process watches only the process
- * directly ahead of it, as in a CLH queue.
+ * This process's place in the queue for one lock. After any failure, the node assumes that it is first. That can upset
+ * the order, but never breaks mutual exclusion.
  *
- * <p>The queue only decides which process tries to acquire the lock next. After any failure, this process assumes that
- * it is first in the queue. That can upset the order, but never breaks mutual exclusion.
- *
- * <p>Each place in the queue is called a node. Redis stores one key for each node, and one tail key:
+ * <p>Redis stores one key for each node, and one tail key:
  * <pre>
  *   tail key              holds the ID of the node that joined last
  *   node key: "waiting"   the process waits, and keeps renewing the key
@@ -34,20 +31,14 @@ public final class ProcessQueueNode {
     private static final String WAITING = ProcessQueueStore.WAITING;
     private static final String PASSED = "passed";
     /**
-     * How often to check that the process ahead in the queue is still alive. A live process renews its Redis key every
-     * second, and the key expires 2.4 seconds after the last renewal. Redis reports expiries late, so this process
-     * polls the key.
-     *
-     * <p>The interval is 1.25 seconds, so that the second poll, at 2.5 seconds, comes just after a dead process's key
-     * has expired.
+     * The predecessor's key is polled, because Redis reports expiries late. At 1.25 s, the second poll comes just after
+     * a dead process's key has expired, which takes 2.4 s.
      */
     private static final Duration REREAD_DELAY = ProcessQueueStore.RENEWAL_PERIOD.multipliedBy(5).dividedBy(4);
     /**
-     * Limits how many times per second a change notification makes this process read the key of the process ahead in
-     * the queue. Beyond the limit, this process polls instead.
-     *
-     * <p>The limit prevents a busy loop. When Redis's client tracking table overflows, each read causes a false
-     * notification, which causes another read.
+     * How many reads per second may find the predecessor unchanged before this node ignores notifications and only
+     * polls. When Redis's tracking table overflows, each read causes a false notification, which would cause another
+     * read in a busy loop.
      */
     private static final int MAX_IMMEDIATE_READS = 10;
     private static final Duration POLL_INTERVAL = ProcessQueueStore.RENEWAL_PERIOD.dividedBy(MAX_IMMEDIATE_READS);
@@ -66,7 +57,7 @@ public final class ProcessQueueNode {
     private volatile State state = State.JOINING;
     private @Nullable String predecessor;
     private boolean joined;
-    /** Whether the node that joined the queue just before this node also belongs to this process. */
+    /** Whether the node that joined just before this one also belongs to this process. */
     private volatile boolean lastJoinerWasLocal;
     private boolean leftQueue;
     private boolean reading;
@@ -75,11 +66,8 @@ public final class ProcessQueueNode {
     private int predecessorHops;
 
     /**
-     * Creates a node, which is this process's place in the queue of processes that wait for a lock.
-     *
-     * @param onRivalSeen called if Redis replies that the last node to join before this one belongs to another process.
-     *     It is called even if this node has left the queue before that reply arrives.
-     * @param onChange called when this node's {@link State} has changed
+     * Runs {@code onRivalSeen} if the node that joined just before this one belongs to another process, even if this
+     * node has left the queue by the time Redis says so.
      */
     ProcessQueueNode(CrossProcessQueueManager queues, ProcessQueueStore store, String key, String id,
             Runnable onRivalSeen, Runnable onChange, ShutdownPhaseTracker.PendingOperation closeBlocker) {
@@ -96,20 +84,15 @@ public final class ProcessQueueNode {
         return state;
     }
 
-    /**
-     * Returns the maximum number of permits of the semaphore that this process is queuing for, or zero if the lock is
-     * not a semaphore.
-     */
+    /** Returns zero if the lock is not a semaphore. */
     public int semaphorePermitLimit() {
         return CrossProcessQueueManager.permitLimitOfNode(id);
     }
 
     public void joinQueue() {
-        // Join the queue of waiting processes. The tail key holds the ID of the queue's last entry. Write this entry's
-        // ID there; Redis returns the previous ID, which is the entry to wait behind.
-        // After a reconnect, Lettuce may resend the write, so Redis may run it twice. The second run returns this
-        // entry's own ID, or the ID of an entry that joined in between. Waiting behind either would be a deadlock. So
-        // after a resend, ignore the returned ID and act as the first in the queue.
+        // Lettuce may resend the swap of the tail after a reconnect. A second run returns this node's own ID, or that
+        // of a node that joined in between. Waiting behind either would be a deadlock, so after a resend this node acts
+        // as the first.
         Mono.zipDelayError(store.getAndSet(CrossProcessQueueManager.nodeKey(key, id), WAITING),
                 store.getAndSet(CrossProcessQueueManager.tailKey(key), id))
                 .map(both -> both.getT2().reply().filter(previousTail -> !both.getT2().resent()))
@@ -151,18 +134,10 @@ public final class ProcessQueueNode {
                 .subscribe(null, this::suspendQueueingAndAssumeFirst);
     }
 
-    /**
-     * Checks again whether the predecessor (the process ahead of this one in the queue for the lock) is still waiting.
-     * Called when the Redis key that holds the predecessor's state may have changed. Does nothing if too many recent
-     * checks found no change.
-     */
+    /** Called when the predecessor's key may have changed. */
     public void rereadPredecessorUnlessThrottled() {
         synchronized (this) {
             if (unchangedReads >= MAX_IMMEDIATE_READS) {
-                // This process watches the Redis key of the process ahead of it in the queue, and normally reads that
-                // key after each change notification. Many recent reads have found no change, so the notifications are
-                // probably false. Another read could trigger another false notification, in a busy loop. So skip this
-                // read; a timer still polls the key.
                 return;
             }
         }
@@ -186,8 +161,7 @@ public final class ProcessQueueNode {
         String predecessorKey = CrossProcessQueueManager.nodeKey(key, predecessorId);
         store.readAndWatchNode(predecessorKey).flatMap(result -> {
             updatePositionFromPredecessorValue(result.reply().orElse(PASSED));
-            // If the key is absent, write it once with a short expiry, to avoid a memory leak in Redis. Client tracking
-            // remembers each key that was read until the key changes, and this key would never change again.
+            // Write an absent key once, with a short expiry, so that tracking forgets it.
             return result.reply().isPresent() ? Mono.empty() : store.getAndSet(predecessorKey, PASSED);
         }).subscribe(null, this::suspendQueueingAndAssumeFirst);
     }
@@ -236,19 +210,14 @@ public final class ProcessQueueNode {
         onChange.run();
     }
 
-    /**
-     * Takes this process out of the queue of processes that wait for the lock, so that the process behind it moves up.
-     * Must be called only once.
-     */
+    /** Must be called only once. */
     public void leaveQueue() {
         String predecessorId;
         synchronized (this) {
             leftQueue = true;
             predecessorId = predecessor;
             if (!joined) {
-                // Redis has not yet replied to the command that joins the queue. Leaving needs that reply, because it
-                // names the process ahead of this one. So startRenewingAndWatchPredecessor finishes leaving when the
-                // reply arrives.
+                // Leaving needs the reply to the join, which names the predecessor. The node leaves when it arrives.
                 return;
             }
         }
@@ -258,19 +227,15 @@ public final class ProcessQueueNode {
     private void announceDeparture(@Nullable String predecessorId) {
         renewalTimer.dispose();
         rereadTimer.dispose();
-        // This process is leaving the queue, and tells the next process by overwriting its own Redis key. Deleting the
-        // key could leak memory in Redis. The next process would be notified, and would read the deleted key. Client
-        // tracking would then remember that key until its next change, which would never come.
+        // The node's key is overwritten, not deleted, because the successor would read the absent key, and tracking
+        // would remember it.
         Mono.whenDelayError(
                         store.setAndNotify(CrossProcessQueueManager.nodeKey(key, id),
                                 predecessorId == null ? PASSED : predecessorId),
-                        // The tail key holds the ID of the queue's last entry. If the departing entry is the last one,
-                        // the first matching case applies:
-                        // - Another entry still waits ahead. Store that entry's ID, so that newcomers wait behind it.
-                        // - The previous entry to join also came from this process, so there is no sign of a
-                        //   competitor. Delete the tail key, or this process would later mistake it for such a sign.
-                        // - Otherwise leave the tail key to expire. Until then, it shows that processes compete for the
-                        //   lock.
+                        // If this node is the tail and has a predecessor, newcomers must wait behind that one.
+                        // Otherwise, if the previous joiner was local, delete the tail key, or this process would later
+                        // mistake it for a sign of rivals. In the remaining case, the key shows contention until it
+                        // expires.
                         predecessorId != null || lastJoinerWasLocal
                                 ? store.compareAndSet(CrossProcessQueueManager.tailKey(key), id, predecessorId)
                                 : Mono.empty())
