@@ -6,31 +6,20 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * A note that tells operators which instance holds a lease, and since when. The note is stored in Redis under a key of
- * its own, beside the lock's key, as {@code <epoch millis> <instance name>}.
+ * Tells operators which instance holds a lease, and since when. The note is stored as
+ * {@code <epoch millis> <instance name>} under {@code <lock key>:redislock-holder-<hash of the owner value>}.
  */
 public record HolderNote(String instance, long sinceMillis) {
 
-    /**
-     * The middle part of the name of the Redis key that records which instance holds a lock. The full name is
-     * {@code <lock key>:redislock-holder-<hash of the owner value>}.
-     */
     public static final String KEY_INFIX = ":redislock-holder-";
 
-    /**
-     * Matches a valid instance name. Control, formatting and line-separator characters are excluded, because they could
-     * break a log line or hide a part of it.
-     */
+    /** Control, formatting and line-separator characters could break a log line or hide a part of it. */
     private static final Pattern INSTANCE_NAME_PATTERN =
             Pattern.compile("[^\\p{Cc}\\p{Cf}\\p{Cs}\\p{Zl}\\p{Zp}]{1,200}");
     private static final Pattern NOTE_PATTERN = Pattern.compile("(\\d{1,15}) (" + INSTANCE_NAME_PATTERN + ")");
     private static final int HASH_DIGITS = 24;
 
-    /**
-     * Returns the Redis key that stores which instance holds the given lock, and since when. The key's name contains
-     * only a hash of {@code owner}, the value that identifies the holder. Anyone who knows that value can release the
-     * lock, so a client that lists keys must not see it.
-     */
+    /** The owner value is hashed, because a client that lists keys could otherwise use it to release the lock. */
     public static String noteKeyFor(LockKey key, String owner) {
         return key.onTheWire() + KEY_INFIX + WireText.digest("SHA-256", owner).substring(0, HASH_DIGITS);
     }
@@ -43,7 +32,6 @@ public record HolderNote(String instance, long sinceMillis) {
         return name;
     }
 
-    /** Parses text of the form {@code <epoch millis> <instance name>}. Returns empty if the text has any other form. */
     public static Optional<HolderNote> parse(String text) {
         return Optional.of(NOTE_PATTERN.matcher(text)).filter(Matcher::matches)
                 .map(note -> new HolderNote(note.group(2), Long.parseLong(note.group(1))));

@@ -5,14 +5,11 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Several commands for one key that has several holders at once: read locks, or permits of a semaphore. The commands
- * are combined into one call of {@link LockScript#SHARED}, so that the key is written only once. The script first
- * applies the releases and extensions in order, and then runs the acquisition. So the acquisition can take, for
- * example, a permit that the same batch releases.
+ * Several commands for one shared key, combined into one call of {@link LockScript#SHARED} so that the key is written
+ * only once. The script applies the changes in order, and then runs the acquisition, which can therefore take a permit
+ * that the same batch releases.
  *
- * @param changes the releases and extensions of existing leases
- * @param tokens for each lease to acquire, the value that will identify its holder in the key. The list is empty if the
- *     batch acquires nothing.
+ * @param tokens the owner values of the leases to acquire, or none if the batch acquires nothing
  * @param expiry the expiry of the new leases
  */
 public record SharedKeyBatch(List<ReleaseOrExtension> changes, List<OwnerToken> tokens, Duration expiry) {
@@ -28,31 +25,21 @@ public record SharedKeyBatch(List<ReleaseOrExtension> changes, List<OwnerToken> 
         }
     }
 
-    /**
-     * A release or extension of one lease on the key.
-     *
-     * @param expiry the new expiry of the lease, or zero for a release
-     */
+    /** The {@code expiry} is the lease's new one, or zero for a release. */
     public record ReleaseOrExtension(ReleaseOrExtensionKind operation, String owner, Duration expiry) {
     }
 
     /**
-     * The script's reply to a whole batch.
-     *
-     * @param changeReplies the reply to each release or extension, in the order in which the batch lists them
-     * @param acquireReply the reply to the acquisition, or {@code null} if the batch had no acquisition
+     * The replies to the changes are in the batch's order. {@code acquireReply} is null if there was no acquisition.
      */
     public record Reply(List<OwnedReply> changeReplies, @Nullable AcquireReply acquireReply) {
 
-        /** Returns whether this batch of commands tried to acquire read locks or permits, and got none. */
         public boolean isBusy() {
             return acquireReply != null && !acquireReply.acquired();
         }
     }
 
-    /**
-     * Encodes all changes as a single script argument: operation, milliseconds and owner value, separated by spaces.
-     */
+    /** Encodes all changes as a single script argument. */
     public String encodeReleasesAndExtensions() {
         StringBuilder text = new StringBuilder();
         changes.forEach(change -> text.append(change.operation.wireName).append(' ').append(change.expiry.toMillis())

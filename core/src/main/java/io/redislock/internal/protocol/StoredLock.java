@@ -19,17 +19,10 @@ public record StoredLock(LockInfo.Kind kind, Map<String, Long> leases) {
     public static final StoredLock FREE = new StoredLock(LockInfo.Kind.FREE, Map.of());
     public static final long NO_EXPIRY = Long.MAX_VALUE;
 
-    /**
-     * Matches one {@code deadline:owner} entry in the Redis value of a read lock or semaphore. Such a value lists one
-     * entry per holder, in the format that {@code shared.lua} describes.
-     */
+    /** Matches one {@code deadline:owner} entry of a shared key, in the format that {@code shared.lua} describes. */
     private static final Pattern LEASE_PATTERN = Pattern.compile(" ([-\\d]\\d{13}):(\\S{32})");
 
-    /**
-     * Parses the Redis value of an existing lock key into its leases.
-     *
-     * @param pttl the reply of {@code PTTL} for the key: the remaining milliseconds, or -1 if the key has no expiry
-     */
+    /** Parses the value of an existing key. {@code pttl} is in milliseconds, or -1 if the key has no expiry. */
     public static StoredLock parse(String value, long pttl) {
         boolean permits = value.startsWith(SharingMode.VALUE_PREFIX + "permits");
         List<MatchResult> listed = permits || value.startsWith(SharingMode.READERS.redisValuePrefix())
@@ -43,11 +36,7 @@ public record StoredLock(LockInfo.Kind kind, Map<String, Long> leases) {
         return ofSharedLeases(permits, leases);
     }
 
-    /**
-     * Creates the {@code StoredLock} of a key that is held by read locks or permits, from the leases that its value
-     * lists. Two kinds of entry are left out, because they are not holders: expired leases, and the placeholder with
-     * which a waiting writer keeps new readers out.
-     */
+    /** Leaves out expired leases and a waiting writer's mark, because they are not holders. */
     public static StoredLock ofSharedLeases(boolean permits, Map<String, Long> listed) {
         Map<String, Long> leases = new LinkedHashMap<>(listed);
         leases.remove(SharingMode.WAITING_WRITER_OWNER);
@@ -56,10 +45,9 @@ public record StoredLock(LockInfo.Kind kind, Map<String, Long> leases) {
     }
 
     /**
-     * Merges what the servers of a Redlock have stored for one key. The result contains each lease that at least
-     * {@code quorum} servers have. A lease's remaining time is the time for which {@code quorum} servers will still
-     * have it. For example, with a quorum of 2 and copies that expire in 9, 7 and 4 seconds, the remaining time is 7
-     * seconds.
+     * Merges what the servers of a Redlock have stored for one key. A lease counts for as long as {@code quorum}
+     * servers will still have it: with a quorum of 2 and copies that expire in 9, 7 and 4 seconds, it has 7 seconds
+     * left.
      */
     public static StoredLock mergeByQuorum(int quorum, List<StoredLock> servers) {
         LockInfo.Kind kind = LockInfo.Kind.FREE;
