@@ -20,22 +20,13 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
 /**
- * Wraps Spring's transaction interceptor, so that a lock stays held until a reactive transaction under that lock has
- * ended. It uses {@link GuardedTransaction} to wrap two publishers:
- * <ul>
- * <li>The transactional method's result, so that a cancel makes Spring roll back.
- * <li>The result of Spring's interceptor, so that the lock's release waits for the commit or rollback.
- * </ul>
- *
- * <p>This class can be loaded in an application without spring-tx.
+ * Puts the two wrappers of {@link GuardedTransaction} around Spring's transaction interceptor. This class can be loaded
+ * without spring-tx.
  */
 public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runnable onBlockingTransaction)
         implements MethodInterceptor {
 
-    /**
-     * Returns a copy of this interceptor that runs the callback whenever a reactive method is called in a blocking
-     * transaction, which is one that is bound to a thread, as with JDBC or JPA.
-     */
+    /** Returns a copy that runs the callback whenever a reactive method is called in a blocking transaction. */
     public LockHoldingTransactionInterceptor copyThatReportsBlockingTransactions(Runnable report) {
         return new LockHoldingTransactionInterceptor(delegate, report);
     }
@@ -49,12 +40,8 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
         InvocationState state = new InvocationState();
         Object result = delegate.invoke(new RollbackOnCancelInvocation((ProxyMethodInvocation) invocation, state));
         state.returned = true;
-        // Only a reactive transaction needs a wrapper that keeps the lock held, because it commits or rolls back after
-        // this interceptor has returned. To recognize one, check whether Spring has already called the @Transactional
-        // method:
-        // - If not, the transaction is reactive, and Spring will call the method on subscription. Wrap the result.
-        // - If so, there was either no transaction or a blocking one (JDBC, JPA), which does not wait for the method's
-        //   publisher. Return the result unchanged.
+        // A reactive transaction calls the method only on subscription. So if Spring has called it already, there was
+        // either no transaction or a blocking one, which does not wait for the publisher and needs no wrapper.
         ReactiveResultType type = state.proceeded ? null : ReactiveResultType.findIfLazyReactiveType(method, result);
         if (result == null || type == null) {
             return result;
@@ -71,16 +58,12 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
                         ReactiveResultType.toMono(state.wrapIfUnderLock(transaction, method, type, context))));
     }
 
-    /** The state of one call of the transactional method, which is common to all clones of its invocation. */
+    /** The state that all clones of one invocation share. */
     private final class InvocationState {
 
         private volatile boolean proceeded;
         private volatile boolean returned;
-        /**
-         * The transactional method's reactive result type, needed to wrap its result so that a cancel causes a
-         * rollback. Only a transaction under a lock needs that wrapper, so the field stays null until the transaction
-         * starts under a lock.
-         */
+        /** Stays null until the transaction starts under a lock, because only then is the body wrapped. */
         private volatile @Nullable ReactiveResultType resultTypeUnderLock;
 
         void recordProceedAndReportBlockingTransaction() {
@@ -102,13 +85,11 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
     }
 
     /**
-     * The invocation that is passed to Spring's transaction interceptor. Under a lock, {@code proceed()} wraps the
-     * transactional method's result, so that a cancel makes Spring roll back.
+     * The invocation that Spring's interceptor gets. Under a lock, {@code proceed()} wraps the body.
      *
-     * <p>The wrapping happens here, and not in a separate interceptor, because of retries. If the application
-     * resubscribes, as with {@code retry()}, Spring begins a new transaction and calls {@code proceed()} on the same
-     * invocation again. That second call skips all interceptors that have already run, so a separate interceptor would
-     * wrap only the first try.
+     * <p>A separate interceptor would wrap only the first try. If the application resubscribes, as with
+     * {@code retry()}, Spring begins a new transaction and calls {@code proceed()} on the same invocation again, which
+     * skips all interceptors that have already run.
      *
      * <p>All of {@link ProxyMethodInvocation} is implemented, because a subclass of Spring's interceptor may need it.
      */
@@ -134,8 +115,7 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
             }
             try {
                 Object result = rest.proceed();
-                // A method that returns null instead of a Mono is treated as failed, so that its transaction rolls
-                // back, as it does with Spring's transaction advice alone.
+                // A null Mono rolls the transaction back, as it does with Spring's advice alone.
                 if (result == null && rest.getMethod().getReturnType() == Mono.class) {
                     throw new NullPointerException(rest.getMethod() + " returned null");
                 }

@@ -25,21 +25,19 @@ import reactor.util.context.ContextView;
 
 /**
  * Warns when a lock is acquired inside a transaction, because the lock is then released before the commit. Each
- * combination of transactional method and lock name is reported once.
+ * combination of transaction name and lock name is reported once. The checks must run on the subscribing thread, in
+ * order to see a blocking transaction.
  */
 public final class LockInsideTransactionWarnings {
 
     private static final AsyncLogger LOG = AsyncLogger.of(ReactiveRedisLocks.class);
 
-    /**
-     * The maximum number of warnings. It bounds the memory used and the size of the log if an application generates
-     * lock names or transaction names dynamically.
-     */
+    /** Bounds the memory and the log if an application generates the names of locks or transactions dynamically. */
     private static final int MAX_WARNINGS = 1000;
 
     /**
-     * The keys to remove from a Reactor context to detach work from its caller's transaction. Spring's key for
-     * suspended transactions is not public. To obtain it, this code lets Spring add its entry to an empty context.
+     * Spring's context key for suspended transactions is not public. To obtain it, this code lets Spring add its entry
+     * to an empty context.
      */
     private static final List<Object> CALLER_CONTEXT_KEYS = Stream.concat(
             TransactionContextManager.getOrCreateContextHolder().apply(Context.empty()).stream().map(Map.Entry::getKey),
@@ -55,8 +53,8 @@ public final class LockInsideTransactionWarnings {
     }
 
     /**
-     * Returns the caller's Reactor context without its transaction, for work that can outlast the caller, such as a
-     * {@code singleFlight} computation. That work then neither joins the caller's transaction nor delays its rollback.
+     * Detaches work that can outlast its caller, such as a flight. That work then neither joins the caller's
+     * transaction nor delays its rollback.
      */
     public static Context withoutCallerTransaction(Context caller) {
         Context outside = caller.put(LockInsideTransactionWarnings.class, true);
@@ -66,10 +64,6 @@ public final class LockInsideTransactionWarnings {
         return outside;
     }
 
-    /**
-     * Logs a warning if the lock is being acquired inside a transaction. This method must be called on the subscribing
-     * thread, because a JDBC or JPA transaction is bound to that thread.
-     */
     public void warnIfInsideTransaction(ContextView context, String key, LockOptions options) {
         String reactive = reactiveTransactionName(context);
         String transactionName = reactive != null || isDetachedFromCallerTransaction(context) ? reactive
@@ -88,11 +82,6 @@ public final class LockInsideTransactionWarnings {
         }
     }
 
-    /**
-     * Wraps the cache lookup of a {@code singleFlight} call, so that a cache miss inside a transaction logs a warning.
-     * The transaction keeps its database connection while it waits for the computation, which can exhaust the pool.
-     * This method must be called on the subscribing thread, because a JDBC or JPA transaction is bound to that thread.
-     */
     public <T> Mono<T> warnOnCacheMissInsideTransaction(ContextView context, String key, Mono<T> lookup) {
         String reactive = reactiveTransactionName(context);
         String transactionName = reactive != null ? reactive : threadBoundTransactionName();
@@ -107,15 +96,12 @@ public final class LockInsideTransactionWarnings {
     }
 
     /**
-     * Returns whether the lock is for work that takes no part in the caller's transaction, such as a
-     * {@code singleFlight} computation. A JDBC or JPA transaction on the current thread is then no reason to warn.
+     * Returns whether the lock is for work that {@link #withoutCallerTransaction} has marked. A blocking transaction on
+     * the current thread is then no reason to warn.
      */
     private static boolean isDetachedFromCallerTransaction(ContextView context) {
-        // A singleFlight computation runs outside its caller's transaction, so its lock needs no warning about being
-        // acquired inside a transaction. A marker in the Reactor context identifies that lock. However, the computation
-        // may begin its own transaction and acquire another lock there. This inner lock needs the warning, but it
-        // inherits the marker. So ignore the marker if the code already runs under a lock, which a WorkScope in the
-        // context shows.
+        // A flight may begin its own transaction and acquire another lock there. That inner lock needs the warning, but
+        // inherits the marker. So the marker does not count under a lock.
         return context.hasKey(LockInsideTransactionWarnings.class) && WorkScope.current(context) == null;
     }
 
@@ -126,9 +112,8 @@ public final class LockInsideTransactionWarnings {
     }
 
     /**
-     * Returns the name of the transaction that is bound to the current thread, or null if there is none. Spring's
-     * {@code isActualTransactionActive()} is not enough to tell, because it is still true in the listeners that run
-     * after a transaction has ended. {@code isSynchronizationActive()} is false there, so it is checked too.
+     * {@code isActualTransactionActive()} alone is not enough, because it is still true in the listeners that run after
+     * a transaction has ended.
      */
     private static @Nullable String threadBoundTransactionName() {
         return TransactionSynchronizationManager.isActualTransactionActive()
@@ -141,13 +126,8 @@ public final class LockInsideTransactionWarnings {
     }
 
     /**
-     * Returns whether the caller runs inside code that already holds the lock on this key. Such a caller needs no
-     * warning about acquiring a lock inside a transaction. The reason depends on the kind of acquisition:
-     * <ul>
-     * <li>A reentrant acquisition only reuses the outer lock. If the outer lock was acquired inside a transaction, the
-     *     warning was logged then.
-     * <li>A non-reentrant acquisition gets a different warning, which says that the caller already holds the lock.
-     * </ul>
+     * A caller that already holds the key needs no warning. A reentrant call reuses the outer lock, which was checked
+     * when it was acquired. Any other call gets a different warning, which says that the caller holds the lock.
      */
     private boolean isHeldByEnclosingWork(ContextView context, String key) {
         WorkScope enclosing = CallContext.of(context).enclosingRunningScope();

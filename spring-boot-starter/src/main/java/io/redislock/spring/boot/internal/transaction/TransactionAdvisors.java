@@ -12,10 +12,7 @@ import org.springframework.aop.support.DefaultPointcutAdvisor;
 import org.springframework.transaction.interceptor.TransactionInterceptor;
 import org.springframework.util.ClassUtils;
 
-/**
- * Finds and wraps Spring's transaction advice among the advisors of a proxy. This class can be loaded in an application
- * without spring-tx.
- */
+/** Finds and wraps Spring's transaction advice in a proxy. This class can be loaded without spring-tx. */
 public final class TransactionAdvisors {
 
     private static final boolean SPRING_TX_PRESENT = ClassUtils.isPresent(
@@ -30,12 +27,9 @@ public final class TransactionAdvisors {
     }
 
     /**
-     * Returns a copy of the proxy's configuration in which each transaction advice is wrapped in a
-     * {@link LockHoldingTransactionInterceptor}.
-     *
-     * <p>The wrapping must happen before Spring builds the interceptor chain. If a pointcut depends on the method's
-     * arguments, Spring puts an internal object into the chain in place of the advice. A search of the finished chain
-     * would miss such a transaction advice, and leave it unwrapped.
+     * The advice must be wrapped before Spring builds the interceptor chain. If a pointcut depends on the method's
+     * arguments, Spring puts an internal object into the chain in place of the advice, so a search of the finished
+     * chain would miss it.
      */
     public static Advised copyWithLockHoldingInterceptor(Advised proxy) {
         AdvisedSupport copy = new AdvisedSupport();

@@ -19,9 +19,8 @@ import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 
 /**
- * Limits how long a lock waits for an unresponsive database to end a transaction. The limit equals the lock's expiry.
- * If a rollback takes longer, the lock stops waiting and can be released. If a commit takes longer, the lock is kept
- * and only a warning is logged, because the commit may still take effect.
+ * Times the end of a transaction against the lock's expiry. An overdue rollback is abandoned, and an overdue commit
+ * only logs a warning. {@link GuardedTransaction} explains why.
  */
 final class TransactionEndDeadline implements TransactionSynchronization {
 
@@ -44,11 +43,7 @@ final class TransactionEndDeadline implements TransactionSynchronization {
         this.abandon = abandon;
     }
 
-    /**
-     * Starts the timer that limits how long the release of the lock waits for the transaction to roll back. Call this
-     * only when two things are certain: the transactional method has stopped or will never run, and this invocation of
-     * it can no longer commit its writes.
-     */
+    /** Call this only when the body has stopped or will never run, and this call of it can no longer commit. */
     void startRollbackTimer() {
         startTimer(LocalHold.Stage.ROLLBACK, () -> {
             warnOverdue("begun or rolled back", "It cannot commit, so the lock no longer waits for it.");
@@ -71,10 +66,7 @@ final class TransactionEndDeadline implements TransactionSynchronization {
         return Mono.empty();
     }
 
-    /**
-     * Starts the rollback timer. Spring also calls this method during a commit, but {@link #beforeCommit} has then
-     * started the commit timer already, and the call has no effect.
-     */
+    /** Spring also calls this during a commit. It then has no effect, because only the first timer counts. */
     @Override
     public Mono<Void> beforeCompletion() {
         startRollbackTimer();
@@ -82,8 +74,8 @@ final class TransactionEndDeadline implements TransactionSynchronization {
     }
 
     /**
-     * Stops the timer as soon as the database has ended the transaction. Waiting for the publisher's terminal signal
-     * would not do, because a Kotlin {@code Flow} may send it much later, after its buffered elements.
+     * The publisher's terminal signal would come too late to stop the timer, because a Kotlin {@code Flow} sends it
+     * only after its buffered elements.
      */
     @Override
     public Mono<Void> afterCompletion(int status) {

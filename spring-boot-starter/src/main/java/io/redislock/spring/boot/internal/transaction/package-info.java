@@ -1,14 +1,15 @@
 /**
  * Makes sure that a reactive transaction has ended before the lock around it is released. Read
- * {@link GuardedTransaction} first: it turns a cancellation into a rollback that can be awaited.
- * {@link CancellableTransactionBody} stops the transactional method, and {@link TransactionEndDeadline} limits the wait
- * for the database.
+ * {@link GuardedTransaction} first: it turns a cancel into a rollback that can be awaited. {@link TransactionAdvisors}
+ * and {@link LockHoldingTransactionInterceptor} put it around Spring's transaction advice.
+ * {@link LockInsideTransactionWarnings} warns of the opposite nesting.
  *
- * <p>{@link TransactionAdvisors} and {@link LockHoldingTransactionInterceptor} put that logic around Spring's
- * transaction advice. {@link LockInsideTransactionWarnings} warns of the opposite nesting, a lock inside a transaction.
+ * <p>The <i>body</i> is the transactional method itself, without the begin, commit or rollback around it. A cancelled
+ * or failed body has <i>stopped</i> once {@code subscribe()} on its publisher has returned and its coroutines have
+ * ended. A <i>blocking</i> transaction is bound to a thread, as with JDBC or JPA.
  *
- * <p>{@code GuardedTransaction} and {@code LockInsideTransactionWarnings} are also keys in the Reactor context,
- * which only the starter reads.
+ * <p>{@code GuardedTransaction} and {@code LockInsideTransactionWarnings} are also keys in the Reactor context, which
+ * only the starter reads.
  */
 @NullMarked
 package io.redislock.spring.boot.internal.transaction;
