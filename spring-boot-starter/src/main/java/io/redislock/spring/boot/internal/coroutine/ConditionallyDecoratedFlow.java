@@ -30,11 +30,6 @@ import reactor.util.context.ContextView;
 public record ConditionallyDecoratedFlow(Flow<?> original, Flow<?> decorated, Predicate<ContextView> condition,
         CoroutineContext upstreamContext) implements FusibleFlow<Object> {
 
-    /**
-     * Wraps a Kotlin flow. When the result is collected, {@code condition} tests the collector's Reactor context, and
-     * the flow passes through {@code operator} only if the test succeeds. The argument {@code flow} and the result are
-     * typed as {@code Object}, because the calling class must be loadable without Kotlin.
-     */
     public static Object of(
             Object flow, Predicate<ContextView> condition, Function<Publisher<Object>, Flux<Object>> operator) {
         Flow<?> original = (Flow<?>) flow;
@@ -54,8 +49,8 @@ public record ConditionallyDecoratedFlow(Flow<?> original, Flow<?> decorated, Pr
     }
 
     /**
-     * Applies a {@code buffer} or {@code flowOn} call to both flows that this flow chooses between: the original and
-     * the decorated one. Kotlin can then reconfigure their existing buffers instead of adding a second buffer.
+     * Passes {@code buffer} or {@code flowOn} on to both flows, so that Kotlin can reconfigure their buffers instead of
+     * adding a second one.
      */
     @Override
     public Flow<Object> fuse(CoroutineContext context, int capacity, BufferOverflow overflow) {

@@ -16,19 +16,13 @@ import org.springframework.util.ClassUtils;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
-/**
- * Helpers that proceed with the AOP invocation of a Kotlin function that suspends or returns a {@code Flow}, and return
- * the function's result as a publisher.
- */
+/** Proceeds with the invocation of a function that suspends or returns a {@code Flow}, and yields a publisher. */
 public final class CoroutineInvocations {
 
     private CoroutineInvocations() {
     }
 
-    /**
-     * Proceeds with the invocation of a suspending function, and returns its result as a publisher. Spring normally
-     * returns a publisher already, but advice such as a cache may return a plain value, which is then wrapped.
-     */
+    /** Spring normally returns a publisher already, but advice such as a cache may return a plain value. */
     public static Publisher<Object> invokeSuspendingFunction(MethodInvocation invocation) {
         try {
             Object result = invocation.proceed();
@@ -36,7 +30,7 @@ public final class CoroutineInvocations {
                 return Flux.from(publisher);
             }
             Method method = invocation.getMethod();
-            // Like Spring's own proxy, reject a plain value if the suspending function is declared to return a Flow.
+            // Spring's own proxy rejects a plain value for a Flow too.
             if (new MethodParameter(method, -1).getParameterType() == Flow.class) {
                 throw new IllegalArgumentException("Advice returned no publisher for the flow of "
                         + ClassUtils.getQualifiedMethodName(method) + ". Remove the modifier suspend.");
@@ -47,12 +41,7 @@ public final class CoroutineInvocations {
         }
     }
 
-    /**
-     * Proceeds with the invocation of a suspending or {@code Flow} function, and defers the release of the lock until
-     * the function's coroutine has ended. To observe that end, this method adds a
-     * {@link LockReleaseDeferringContextElement} to the coroutine's context. A suspending function takes its context
-     * from its last argument, the continuation, so that argument is replaced in the invocation.
-     */
+    /** Defers the release of the lock until the function's coroutine has ended. */
     public static Publisher<Object> invokeHoldingLockUntilCoroutineEnds(MethodInvocation invocation) {
         if (!KotlinDetector.isSuspendingFunction(invocation.getMethod())) {
             return LockReleaseDeferringContextElement.runCoroutineDeferringLockRelease(EmptyCoroutineContext.INSTANCE,
@@ -66,10 +55,7 @@ public final class CoroutineInvocations {
         });
     }
 
-    /**
-     * Adapts a Kotlin function that returns a {@code Flow} to a publisher. The function is called, and its flow is
-     * collected, in a coroutine with the given context.
-     */
+    /** Calls the function, and collects its flow, in a coroutine with the given context. */
     public static Publisher<Object> invokeFlowFunction(MethodInvocation invocation, CoroutineContext context) {
         return FlowFluxConverter.toFlux(() -> {
             try {
@@ -80,18 +66,15 @@ public final class CoroutineInvocations {
         }, context);
     }
 
-    /**
-     * Throws any exception, even a checked one, without wrapping or declaring it. Kotlin has no checked exceptions, so
-     * Kotlin callers expect the original exception.
-     */
+    /** Kotlin has no checked exceptions, so its callers expect the original exception, unwrapped. */
     @SuppressWarnings("unchecked")
     public static <E extends Throwable> RuntimeException sneakyThrow(Throwable thrown) throws E {
         throw (E) thrown;
     }
 
     /**
-     * A continuation that resumes the caller, but has a different coroutine context. Spring starts a suspending
-     * function in the context of its continuation argument, so replacing that argument chooses the function's context.
+     * Spring starts a suspending function in the context of its last argument, the continuation, so replacing that
+     * argument chooses the function's context.
      */
     private record ContinuationWithContext(Continuation<?> caller, CoroutineContext context)
             implements Continuation<Object> {

@@ -21,16 +21,13 @@ import reactor.core.publisher.Flux;
  */
 public final class FlowFluxConverter {
 
-    /** The placeholder for a flow's null element while it passes through a publisher, which must not emit null. */
+    /** Stands for a flow's null element in a publisher, which must not emit null. */
     public static final Object NULL_ELEMENT = new Object();
 
     private FlowFluxConverter() {
     }
 
-    /**
-     * Returns a {@code Flux} that obtains the flow from the supplier and collects it, both in a coroutine with the
-     * given context. Null elements are emitted as {@link #NULL_ELEMENT}.
-     */
+    /** Obtains the flow and collects it, both in a coroutine with the given context. */
     public static Flux<Object> toFlux(Supplier<Flow<?>> flow, CoroutineContext context) {
         Flow<Object> masked = (collector, continuation) -> {
             // If the coroutine was cancelled before it started, the lock may already be released, so the flow must not
@@ -43,10 +40,7 @@ public final class FlowFluxConverter {
         return ReactorFlowKt.asFlux(masked, context);
     }
 
-    /**
-     * Converts a {@code Flux} to a flow that requests each element only after the collector has processed the previous
-     * one. {@link #NULL_ELEMENT} is passed on unchanged; {@link #restoreNulls} turns it back into null.
-     */
+    /** Leaves {@link #NULL_ELEMENT} in the flow, for {@link #restoreNulls} to replace. */
     public static Flow<Object> toFlow(Flux<Object> flux) {
         return FlowKt.buffer(ReactiveFlowKt.asFlow(flux), 0, BufferOverflow.SUSPEND);
     }
@@ -57,11 +51,7 @@ public final class FlowFluxConverter {
                         continuation);
     }
 
-    /**
-     * Applies a Reactor operator to a flow that runs under a lock, and defers the lock's release until the coroutine
-     * that collects the flow has ended. The flows are typed as {@code Object}, because the calling class must be
-     * loadable without Kotlin.
-     */
+    /** Defers the release of the lock until the coroutine that collects the flow has ended. */
     public static Object applyOperatorDeferringLockRelease(Object flow,
             Function<Publisher<Object>, Flux<Object>> operator) {
         return (Flow<Object>) (collector, next) -> {

@@ -40,11 +40,8 @@ final class LockReleaseDeferringContextElement extends AbstractCoroutineContextE
     }
 
     /**
-     * Returns a {@code Flux} that runs a coroutine, and defers the release of the subscriber's lock until that
-     * coroutine has ended, even after a cancel.
-     *
-     * @param caller the context that the coroutine inherits, except for its job
-     * @param coroutine a function that creates a publisher, which runs the coroutine in the given context
+     * Runs the publisher that {@code coroutine} creates. The function must start its coroutine in the context that it
+     * is given, which inherits everything from {@code caller} but the job.
      */
     static Flux<Object> runCoroutineDeferringLockRelease(CoroutineContext caller,
             Function<CoroutineContext, Publisher<?>> coroutine) {
@@ -53,11 +50,9 @@ final class LockReleaseDeferringContextElement extends AbstractCoroutineContextE
             public void subscribe(CoreSubscriber<? super Object> actual) {
                 LockReleaseDeferringContextElement element =
                         new LockReleaseDeferringContextElement(actual.currentContext());
-                // The lock must stay held while the coroutine runs, even after a cancel. When the coroutine starts,
-                // Kotlin calls the element's updateThreadContext method, which defers the release of the lock. With
-                // Dispatchers.Unconfined, the coroutine starts inside the subscribe() call below. A cancel could arrive
-                // just before Kotlin's callback, and release the lock although the coroutine is about to run. To close
-                // that gap, also defer the release from now until subscribe() has returned.
+                // With Dispatchers.Unconfined, the coroutine starts inside subscribe(). A cancel just before
+                // updateThreadContext could release the lock although the coroutine is about to run. This hold closes
+                // that gap.
                 Disposable startupHold = element.deferReleaseAndRegisterCoroutine(WorkScope::deferRelease);
                 try {
                     coroutine.apply(caller.minusKey(Job.Key).plus(element)).subscribe(actual);

@@ -40,10 +40,7 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
         this.callerContext = callerContext;
     }
 
-    /**
-     * Runs the work under the lock. An error, such as the loss of the lock, is signalled only after the work's
-     * coroutines have ended.
-     */
+    /** Signals an error, such as a loss, only after the work's coroutines have ended. */
     public Flux<Object> runUnderLock(LockWrapper lockWrapper, Flux<Object> work) {
         return lockWrapper.wrapInLock(acquired -> {
                     lock = acquired;
@@ -64,29 +61,20 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
                 });
     }
 
-    /**
-     * Runs a coroutine of the locked method in the caller's coroutine context. The lock is not released until that
-     * coroutine has ended.
-     */
+    /** The lock is not released until the coroutine has ended. */
     public Flux<Object> runInCallerContext(Function<CoroutineContext, Publisher<?>> coroutine) {
         return LockReleaseDeferringContextElement.runCoroutineDeferringLockRelease(callerContext.plus(this), coroutine);
     }
 
     /**
-     * Returns whether the context belongs to a coroutine that {@link #runInCallerContext} started, or was inherited
-     * from such a coroutine. Only those contexts contain a {@code LockedCoroutineRun}.
-     *
-     * <p>The result is false, for example, if other AOP advice has converted the locked method's flow to a publisher.
-     * That conversion collects the flow in a new, unrelated context.
+     * Returns whether the context comes from {@link #runInCallerContext}. It does not, for example, if other advice has
+     * converted the method's flow to a publisher, which collects the flow in an unrelated context.
      */
     public static boolean isPresentIn(CoroutineContext context) {
         return context.get(KEY) != null;
     }
 
-    /**
-     * Adds a child to the caller's job that lasts until this run has ended, even after a cancel. The caller's job
-     * therefore cannot complete while the locked method is still running.
-     */
+    /** Adds a child to the caller's job that lasts until this run has ended, even after a cancel. */
     public LockedCoroutineRun keepCallerJobActiveUntilEnded() {
         Mono<Unit> end = endSignal.asMono().thenReturn(Unit.INSTANCE);
         BuildersKt.launch(CoroutineScopeKt.CoroutineScope(callerContext), Dispatchers.getUnconfined(),
@@ -101,10 +89,8 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
     }
 
     /**
-     * Waits until the lock is lost, or until other code has finished releasing it.
-     *
-     * <p>The {@code release()} call here starts no release. It runs only after {@code lost()} has completed empty,
-     * which means that a release has already begun, and it waits for that release to finish.
+     * The {@code release()} here only waits for a release that has already begun, because it runs after {@code lost()}
+     * has completed empty.
      */
     private Mono<?> awaitReleaseOrLoss() {
         RedisLock held = lock;

@@ -14,20 +14,14 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * Tracks the running coroutines of a locked call or a transaction, including the coroutines of the calls and
- * transactions nested in it. A coroutine finds its tracker in the Reactor context. This class can be loaded without
- * Kotlin.
+ * Tracks the running coroutines of a locked call or a transaction, including those of the calls and transactions nested
+ * in it. This class can be loaded without Kotlin.
  */
 public final class RunningCoroutines {
 
     private final Set<Mono<Void>> endSignals = Collections.synchronizedSet(new HashSet<>());
     private volatile @Nullable RunningCoroutines enclosing;
 
-    /**
-     * Returns the caller's Reactor context with this object added, so that this object tracks the coroutines that run
-     * in that context. If the context already has the {@code RunningCoroutines} of an enclosing call or transaction,
-     * that outer object tracks those coroutines too.
-     */
     public Context addToContext(Context caller) {
         enclosing = caller.getOrDefault(RunningCoroutines.class, null);
         return caller.put(RunningCoroutines.class, this);
@@ -42,19 +36,14 @@ public final class RunningCoroutines {
     }
 
     /**
-     * Drops the link from this tracker to the tracker of the enclosing call or transaction. Call this when the call or
-     * transaction that this object tracks has ended. A Reactor context may keep this object alive for longer, and the
-     * link would then keep all outer trackers from being garbage collected.
+     * Call this when the tracked call or transaction has ended. A Reactor context may keep this tracker alive for
+     * longer, and the link would then keep all outer trackers in memory.
      */
     public void clearReferenceToEnclosingTracker() {
         enclosing = null;
     }
 
-    /**
-     * Records that a coroutine is running, so that every locked call and transaction that encloses it can wait for its
-     * end. Those calls and transactions are found through the given Reactor context. Dispose the result when the
-     * coroutine has ended.
-     */
+    /** Dispose of the result when the coroutine has ended. */
     static Disposable registerCoroutine(ContextView context) {
         Sinks.Empty<Void> ending = Sinks.empty();
         Mono<Void> end = ending.asMono();
