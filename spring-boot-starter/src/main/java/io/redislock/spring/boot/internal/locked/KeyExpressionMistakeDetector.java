@@ -33,10 +33,7 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
 
     private static final TypeConverter STANDARD_CONVERTER = new StandardTypeConverter();
     private static final Pattern LIKE_OBJECT_TO_STRING = Pattern.compile("[A-Z][\\w$/;]{0,100}+@[0-9a-f]");
-    /**
-     * The maximum number of objects that are examined in a search through the arguments and their contents. The object
-     * graph may be large or cyclic.
-     */
+    /** Bounds the search through the arguments, whose object graph may be large or cyclic. */
     private static final int MAX_SEARCHED_OBJECTS = 256;
 
     private final List<@Nullable Object> recordedValues = new ArrayList<>();
@@ -45,17 +42,16 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
     private boolean collectionJoined;
 
     /**
-     * Creates a detector for one evaluation of a lock key's SpEL expression.
+     * Creates a detector for one evaluation.
      *
      * @param hasSingletonListLiteral whether the expression has braces around a single value, as in <code>'order:' +
-     *     {#id}</code>. SpEL reads that as a list, but the key comes out as intended. So the detector does not report a
-     *     one-element list as a mistake in such an expression.
+     *     {#id}</code>. SpEL reads that as a list, but the key comes out as intended, so a list of one element is then
+     *     no mistake.
      */
     KeyExpressionMistakeDetector(boolean hasSingletonListLiteral) {
         this.hasSingletonListLiteral = hasSingletonListLiteral;
     }
 
-    /** Records a method argument that the key expression has read. */
     void onArgumentRead(@Nullable Object argument) {
         recordedValues.add(argument);
     }
@@ -64,9 +60,8 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
     public boolean canConvert(@Nullable TypeDescriptor source, TypeDescriptor target) {
         if (source != null && target.getType() == String.class
                 && !(hasSingletonListLiteral && List.class.isAssignableFrom(source.getType()))) {
-            // SpEL is checking whether it can turn a value of this type into text. Record the type, so that the lock
-            // key can later be checked for unsuitable values. Recording only in convertValue would miss types without a
-            // converter, because SpEL calls their toString() directly.
+            // Recording only in convertValue would miss types without a converter, because SpEL calls their toString()
+            // directly.
             convertedTypes.add(source.getType());
         }
         return STANDARD_CONVERTER.canConvert(source, target);
@@ -89,10 +84,8 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
     }
 
     /**
-     * Returns whether the key expression seems to have concatenated a null value into the lock key. SpEL appends a null
-     * without calling this type converter, so this method has to search the key for the text "null". That text may also
-     * come from a legitimate string. So the result is false if the expression has read an argument that holds a string
-     * containing "null".
+     * SpEL appends a null without calling this converter, so the key is searched for the text "null". That text is
+     * excused if a recorded value holds a string that contains it.
      */
     boolean keyContainsNullValue(String key) {
         return key.contains("null") && reachableObjects().noneMatch(value ->
@@ -100,23 +93,16 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
     }
 
     /**
-     * Returns whether the key expression seems to have converted a collection, array or map to text. The result can be
-     * a false positive: SpEL also asks whether such a conversion is possible when it merely chooses among overloaded
-     * methods, and that question is recorded too.
+     * The result can be a false positive, because SpEL also asks whether a conversion is possible when it merely
+     * chooses among overloaded methods.
      */
     boolean mayHaveConvertedCollectionToText() {
         return anyConvertedTypeMatches(type -> isCollectionOrArray(type) || Map.class.isAssignableFrom(type));
     }
 
     /**
-     * Returns whether the lock key contains the {@code toString()} text of a publisher, a future or a Kotlin coroutine
-     * type. A key expression can put such text into the key in two ways, and this method checks both:
-     * <ul>
-     * <li>In {@code 'order:' + #mono}, SpEL converts the object to text. This detector records the type of each
-     *     converted object during the evaluation, and this method looks through those types.
-     * <li>In {@code #mono.toString()}, SpEL converts nothing. So this method also searches the key for the text of each
-     *     asynchronous argument that the expression has read.
-     * </ul>
+     * In {@code 'order:' + #mono}, SpEL converts the object, so its type is recorded. In {@code #mono.toString()}, SpEL
+     * converts nothing, so the key is also searched for the text of each asynchronous argument.
      */
     boolean keyContainsAsyncValue(String key) {
         for (Object value : recordedValues) {
@@ -132,10 +118,7 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
                 || type.getName().startsWith("kotlinx.coroutines.");
     }
 
-    /**
-     * Returns whether any type that SpEL may have converted to text passes the test. This runs for every call of a
-     * locked method, so it avoids streams.
-     */
+    /** This runs for every call of a locked method, so it avoids streams. */
     private boolean anyConvertedTypeMatches(Predicate<Class<?>> test) {
         for (Class<?> type : convertedTypes) {
             if (test.test(type)) {
@@ -145,21 +128,17 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
         return false;
     }
 
-    /** Returns whether a collection or an array has definitely been converted to a single string. */
     boolean hasConvertedCollectionToText() {
         return collectionJoined;
     }
 
-    /** Returns whether the type is a collection or an array. Byte and character arrays count as single values. */
+    /** Byte and character arrays count as single values. */
     static boolean isCollectionOrArray(Class<?> type) {
         return Collection.class.isAssignableFrom(type)
                 || type.isArray() && type != byte[].class && type != char[].class;
     }
 
-    /**
-     * Returns the classes whose instances appear in the key in the default form of {@link Object#toString}, such as
-     * {@code Order@1b6d3586}. Instances that are nested in a record or a collection are found too.
-     */
+    /** Finds the classes that appear in the key like {@code Order@1b6d3586}, even from within another object. */
     List<Class<?>> findClassesWithoutToString(String key) {
         if (key.indexOf('@') < 0 || !LIKE_OBJECT_TO_STRING.matcher(key).find()) {
             return List.of();
@@ -170,16 +149,11 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
     }
 
     /**
-     * Finds the Kotlin value classes that appear in a key as {@code AccountId(v=7)} instead of as their underlying
-     * value, {@code 7}. For each one, returns the field that holds the underlying value.
-     * {@link KotlinValueClassKeyInspector} explains why such a key is a mistake.
+     * Returns the underlying field of each value class whose box {@link KotlinValueClassKeyInspector} finds in a key.
      */
     List<Field> findBoxedValueClassFields(List<String> keys) {
-        // The code below searches the values that the key expression has used. To save work, skip that search unless
-        // there is one of these signs that a lock key contains a Kotlin value class:
-        // - SpEL has converted a value class to text while it built a key.
-        // - A key contains a parenthesis, as in "AccountId(v=7)". This is the only sign if the key expression calls
-        //   toString() itself, because SpEL then converts nothing.
+        // The search is skipped without a sign of a value class. If the expression calls toString() itself, SpEL
+        // converts nothing, and the key's text is the only sign.
         if (!KotlinValueClassKeyInspector.anyKeyResemblesValueClass(keys)
                 && !anyConvertedTypeMatches(KotlinValueClassKeyInspector::isValueClass)) {
             return List.of();
@@ -206,16 +180,14 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
         return found.stream().filter(Objects::nonNull);
     }
 
-    /** Returns whether the class inherits the named method from {@code Object} without overriding it. */
     static boolean usesObjectDefaultMethod(Class<?> type, String method) {
         return !type.isInterface() && !type.isPrimitive()
                 && ClassUtils.getMethod(type, method).getDeclaringClass() == Object.class;
     }
 
     /**
-     * Returns up to {@code limit} elements or field values of an object, or none if reading them fails. The contents
-     * serve only to diagnose mistakes in a key, so a failure must not fail the locked call. The object may even be one
-     * that the key expression never reads, such as a list that another thread is changing.
+     * The contents serve only for diagnosis, so a failure to read them must not fail the call. The expression may not
+     * even read the object, which could be a list that another thread is changing.
      */
     private static List<?> readContentsOrEmpty(Object value, int limit) {
         try {
@@ -244,10 +216,7 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
         return fields;
     }
 
-    /**
-     * Returns whether the value's class belongs to the JDK. Only the JDK's collections are iterated over, because
-     * iterating over any other collection might load it from a database.
-     */
+    /** Iterating over a collection that is not the JDK's might load it from a database. */
     private static boolean isFromJdk(Object value) {
         return value.getClass().getClassLoader() == null;
     }

@@ -26,11 +26,10 @@ import org.springframework.aop.interceptor.ExposeInvocationInterceptor;
  * Builds the advice chains of a proxy with {@link Locked} or transactional methods, without changing the proxy's
  * advisors. It makes two main changes to the chains that Spring would build:
  * <ul>
- * <li>It wraps transaction advice in a {@link LockHoldingTransactionInterceptor}, which keeps a lock held until the
- *     transaction has ended.
+ * <li>It wraps transaction advice in a {@link LockHoldingTransactionInterceptor}.
  * <li>It makes every {@code proceed()} in a locked method's chain run all the remaining advice. Some advice, such as
- *     method security, may call {@code proceed()} twice. Spring runs each interceptor only once, so the second call
- *     would otherwise skip the lock.
+ *     method security, may call {@code proceed()} twice. Spring runs each interceptor only once per call, so the second
+ *     {@code proceed()} would otherwise skip the lock.
  * </ul>
  */
 public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements AdvisorChainFactory, Serializable {
@@ -48,9 +47,8 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
         LockedMethod locked = ((LockPlaceholderInterceptor) advice.get(lockIndex)).lockedMethodFor(method, type);
         advice.replaceAll(next -> next instanceof LockHoldingTransactionInterceptor transaction
                 ? transaction.copyThatReportsBlockingTransactions(locked::warnOfBlockingTransaction) : next);
-        // If the transaction directly precedes the lock, the two are swapped, so that the lock encloses the
-        // transaction. The lock never moves past other advice, because authorization or a retry may rely on being
-        // outside the lock.
+        // The lock should enclose the transaction. But it never moves past other advice, because authorization or a
+        // retry may rely on being outside the lock.
         if (lockIndex > 0 && advice.get(lockIndex - 1) instanceof LockHoldingTransactionInterceptor) {
             Collections.swap(advice, lockIndex - 1, lockIndex);
             lockIndex--;
@@ -58,14 +56,9 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
         List<Object> chain = new ArrayList<>(advice.subList(0, lockIndex));
         chain.add(locked);
         chain.addAll(insertContextAndCancellationBridges(advice.subList(lockIndex + 1, advice.size())));
-        // Advice that runs before the lock, such as method security, may call proceed() twice. Spring runs each
-        // interceptor only once per call, so the second proceed() would run the method without the lock. To prevent
-        // that, give Spring a single interceptor that runs the chain itself. There, every proceed() runs all the
-        // remaining advice, including the lock.
         return List.of(new RepeatableChainInterceptor(type, chain));
     }
 
-    /** Returns whether the advice chain that the proxy would run for the method contains a lock. */
     public static boolean chainContainsLock(AdvisedSupport proxy, Method method) {
         return proxy.getInterceptorsAndDynamicInterceptionAdvice(method, proxy.getTargetClass()).stream()
                 .anyMatch(advice -> advice instanceof RepeatableChainInterceptor
@@ -77,14 +70,11 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
     }
 
     /**
-     * Returns the advice that runs inside the lock, with {@link ContextAndCancellationBridge#INNER_INTERCEPTOR}
-     * inserted after each group of non-transaction advice. For example, {@code [cache, retry, transaction]} becomes
-     * {@code [cache, retry, INNER_INTERCEPTOR, transaction]}. Advice such as a cache may drop the Reactor context and
-     * the cancel signal, and the interceptor restores them.
+     * Advice inside the lock, such as a cache, may drop the Reactor context and the cancel signal. A bridge after each
+     * group of non-transaction advice restores them, as in {@code [cache, retry, INNER_INTERCEPTOR, transaction]}.
      */
     private static List<Object> insertContextAndCancellationBridges(List<Object> advice) {
-        // If the lock's advisor was added to the proxy twice, the chain contains a second interceptor for the lock.
-        // That duplicate is dropped.
+        // There is a second placeholder if the lock's advisor was added to the proxy twice.
         List<Object> inner = advice.stream().filter(next -> !(next instanceof LockPlaceholderInterceptor)).toList();
         List<Object> chain = new ArrayList<>();
         for (int index = 0; index < inner.size(); index++) {
@@ -101,12 +91,8 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
     }
 
     /**
-     * Runs the advice chain of a locked method in Spring's place, so that every {@code proceed()} runs all the
-     * remaining advice. Spring runs each interceptor only once per call. If an advice called {@code proceed()} a second
-     * time, Spring would therefore run the method without the lock.
-     *
-     * <p>This interceptor must enclose all the advice. It is not registered as an ordinary advisor, because an advisor
-     * that is added later could end up outside it.
+     * Runs a locked method's chain in Spring's place. It must enclose all the advice, so it is not an ordinary advisor:
+     * an advisor that is added later could end up outside it.
      */
     private record RepeatableChainInterceptor(Class<?> type, List<Object> chain) implements MethodInterceptor {
 
@@ -117,16 +103,12 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
     }
 
     /**
-     * Marks the position of the lock in an advice chain. {@link LockedAdviceChainFactory} normally replaces this
-     * placeholder with the {@link LockedMethod}. The placeholder itself runs only if that factory could not be
-     * installed in the proxy, because the proxy is frozen or is not a bean.
+     * Marks the position of the lock in an advice chain, where the factory puts the {@link LockedMethod}. The
+     * placeholder itself runs only if the factory could not be installed, because the proxy is frozen or is not a bean.
+     * The advice before the lock has then run already.
      */
     record LockPlaceholderInterceptor(LockedMethods methods) implements MethodInterceptor {
 
-        /**
-         * Locks the call, and runs only the advice that follows the lock in the chain. The advice before the lock has
-         * already run when Spring calls this interceptor.
-         */
         @Override
         public Object invoke(MethodInvocation invocation) {
             ProxyMethodInvocation call = (ProxyMethodInvocation) invocation;

@@ -11,11 +11,8 @@ import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostP
 import org.springframework.core.Ordered;
 
 /**
- * A post-processor that installs {@link LockedAdviceChainFactory} in every proxy that has locks or transactions, unless
- * the proxy is frozen. That factory wraps Spring's transaction advice, so that a lock is held until a transaction under
- * it has ended.
- *
- * <p>An ordinary advisor could not reliably surround the transaction advice: the application chooses the order of that
+ * Installs {@link LockedAdviceChainFactory} in every proxy that has locks or transactions, unless it is frozen. An
+ * ordinary advisor could not reliably surround the transaction advice: the application chooses the order of that
  * advice, and Spring Data builds its repository proxies itself.
  */
 public record LockedAdviceChainFactoryInstaller(int order)
@@ -29,9 +26,8 @@ public record LockedAdviceChainFactoryInstaller(int order)
     }
 
     /**
-     * Gives the proxy of a bean with a circular reference the same setup for locks and transactions as any other proxy.
-     * Spring creates such a proxy early, and never passes it to {@link #postProcessAfterInitialization}, where that
-     * setup normally happens.
+     * Spring creates the proxy of a bean with a circular reference early, and never passes it to
+     * {@link #postProcessAfterInitialization}.
      */
     @Override
     public Object getEarlyBeanReference(Object bean, String beanName) {
@@ -58,8 +54,7 @@ public record LockedAdviceChainFactoryInstaller(int order)
                 proxy.replaceAdvisor(advisor, advisor);
                 return;
             }
-            // This post-processor is registered twice, to run early and to run last. Only the instance that runs last
-            // warns, so that the warning is logged once for each bean.
+            // This post-processor is registered twice, to run early and last, but each bean should get one warning.
             if (transactional && order == LOWEST_PRECEDENCE) {
                 LOG.warn("Locks cannot wait for the transactions of the bean '" + beanName + "', because its "
                         + "proxy is frozen. Use finishOnCancel for work that calls it.");

@@ -31,18 +31,16 @@ public record LockedAnnotationDeclaration(Method method, Method annotatedMethod,
     private static final Pattern LITERAL_OR_SPACE = Pattern.compile("('[^']*'|\"[^\"]*\")|\\s+");
 
     /**
-     * Returns whether this lock excludes every caller that the other lock would exclude. For that, this lock must have
-     * all of the other's keys, and must either be exclusive or have the same {@code readLock} and {@code permits} as
-     * the other. Key expressions are compared as text, ignoring whitespace outside string literals.
+     * Returns whether this lock excludes every caller that the other would exclude. Key expressions are compared as
+     * text, ignoring whitespace outside string literals.
      */
     public boolean coversLockOf(LockedAnnotationDeclaration other) {
         return isAsStrictAs(other) && normalizedKeyExpressions().containsAll(other.normalizedKeyExpressions());
     }
 
     /**
-     * Returns whether this declaration has all the key expressions of another declaration of the same method. The two
-     * may name their parameters differently, so {@code #id} also matches {@code #orderId} if both name the parameter at
-     * the same position.
+     * Compares two declarations of the same method. They may name their parameters differently, so {@code #id} also
+     * matches {@code #orderId} if both name the parameter at the same position.
      */
     public boolean hasAllKeysOf(LockedAnnotationDeclaration other) {
         return normalizedKeyExpressions().containsAll(other.normalizedKeyExpressions())
@@ -66,10 +64,7 @@ public record LockedAnnotationDeclaration(Method method, Method annotatedMethod,
                         : names.contains(variable.group(2)) ? names.indexOf(variable.group(2)) : "$2"))).toList();
     }
 
-    /**
-     * Returns the declarations of all locked methods of a class, including inherited ones. The map's keys are the
-     * methods that {@link #findMostSpecificMethod} returns.
-     */
+    /** Includes inherited methods. The map's keys come from {@link #findMostSpecificMethod}. */
     public static Map<Method, LockedAnnotationDeclaration> findAllIn(Class<?> type) {
         Map<Method, LockedAnnotationDeclaration> found = new LinkedHashMap<>();
         for (Method method : MethodReflection.allMethodsInHierarchy(type)) {
@@ -81,20 +76,20 @@ public record LockedAnnotationDeclaration(Method method, Method annotatedMethod,
     }
 
     /**
-     * Returns the most specific declaration of a method in the given class. The result is the same whether the method
-     * is called through an interface, a superclass or a bridge method, so it can serve as a map key.
+     * The result is the same whether the method is called through an interface, a superclass or a bridge method, so it
+     * can serve as a map key.
      */
     static Method findMostSpecificMethod(Method method, Class<?> type) {
-        // For a JDK proxy or a lambda, use an interface's declaration of the method. The generated method has no
-        // annotations, parameter names or generic types.
+        // The generated method of a JDK proxy or a lambda has no annotations, parameter names or generic types, so an
+        // interface's declaration is used.
         if (Proxy.isProxyClass(type) || ClassUtils.isLambdaClass(type)) {
             Method called = BridgeMethodResolver.findBridgedMethod(method);
             return MethodReflection.allMethodsInHierarchy(type).stream()
                     .filter(other -> !other.isBridge() && MethodReflection.haveSameImplementation(called, other, type))
                     .reduce((one, other) -> isMoreSpecific(other, one) ? other : one).orElse(called);
         }
-        // getMostSpecificMethod is called twice. The first call may find an inherited bridge method, and return the
-        // method that the bridge calls. A subclass may override that method, and the second call finds the override.
+        // The inner call may find an inherited bridge method, and return the method that the bridge calls. A subclass
+        // may override that method, and the outer call finds the override.
         return AopUtils.getMostSpecificMethod(AopUtils.getMostSpecificMethod(method, type), type);
     }
 
@@ -105,11 +100,8 @@ public record LockedAnnotationDeclaration(Method method, Method annotatedMethod,
     }
 
     /**
-     * Creates the declaration from the {@code @Locked} annotation that applies to a method.
-     *
-     * @param specific the implementing method, for which Spring looks up the annotation first
-     * @param fallback the annotated method, usually in a supertype, which is used if that lookup finds nothing. Spring
-     *     does not recognize, for example, that a Kotlin {@code run(long)} implements a generic {@code run(T)}.
+     * The {@code fallback} is the annotated method, which is used if Spring finds no annotation for {@code specific}.
+     * Spring does not recognize, for example, that a Kotlin {@code run(long)} implements a generic {@code run(T)}.
      */
     private static LockedAnnotationDeclaration of(Method specific, Method fallback) {
         MergedAnnotation<Locked> own = findLockedAnnotation(specific);

@@ -29,17 +29,12 @@ import reactor.core.publisher.Mono;
 
 /**
  * An invocation of a {@link Locked} Kotlin method that suspends, returns a {@code Flow}, or both. The class is loaded
- * only for such methods, so other applications do not need Kotlin.
- *
- * <p>The library has both a Reactor API and a coroutine API for locking. This class uses the Reactor API, because the
- * Spring advice between the lock and the method works with publishers.
+ * only for such methods. It locks with the Reactor API rather than the coroutine API, because the advice between the
+ * lock and the method works with publishers.
  */
 record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutineRun.LockWrapper lockWrapper) {
 
-    /**
-     * Returns a publisher that runs the suspending function under the lock and emits its result. Spring's proxy awaits
-     * that publisher for the calling coroutine.
-     */
+    /** Spring's proxy awaits the returned publisher for the calling coroutine. */
     Publisher<Object> invokeSuspendingFunctionUnderLock(boolean multiValue) {
         Flux<Object> result = Flux.defer(() -> {
             LockedCoroutineRun call = createRunForSuspendingCaller();
@@ -55,12 +50,8 @@ record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutin
     }
 
     /**
-     * Returns a publisher that runs a suspending function under the lock, and emits the elements of the {@code Flow}
-     * that the function returns.
-     *
-     * <p>The function runs in the context of the coroutine that called it, even if another coroutine collects the flow.
-     * This class cannot see the collecting coroutine, because it only returns a publisher. Spring's proxy converts that
-     * publisher to the flow that the application collects.
+     * The function runs in the context of the coroutine that called it, even if another coroutine collects the flow.
+     * This class cannot see the collector, because Spring's proxy converts the returned publisher to that flow.
      */
     Publisher<Object> invokeSuspendingFlowFunction() {
         return Flux.defer(() -> {
@@ -72,8 +63,8 @@ record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutin
     }
 
     /**
-     * Returns the locked {@code Flow} for a function that returns a flow and does not suspend. The return type is
-     * {@code Object} because the calling class, {@link LockedMethod}, must load without Kotlin on the class path.
+     * Returns the {@code Flow} of a function that does not suspend. It is typed as {@code Object} because
+     * {@link LockedMethod} must load without Kotlin.
      */
     Object createFlowThatAcquiresLock() {
         return FlowFluxConverter.restoreNulls((collector, done) ->
@@ -100,17 +91,15 @@ record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutin
                 () -> describeMethod() + " returned null");
         Flow<Object> bridged = FlowFluxConverter.toFlow(call.runInCallerContext(context ->
                 FlowFluxConverter.toFlux(() -> flow, context)));
-        // Other advice, such as transaction advice, may collect the method's flow in a coroutine that lacks the
-        // caller's coroutine context. In that case, run the flow in a new coroutine that has this context, and relay
-        // its elements to the advice. The release of the lock waits for that new coroutine.
+        // Other advice, such as a transaction's, may collect the flow in a coroutine that lacks the caller's context.
+        // The flow then runs in a new coroutine that has this context, and for which the release waits.
         return (collector, next) -> LockedCoroutineRun.isPresentIn(next.getContext())
                 ? flow.collect(collector::emit, next) : bridged.collect(collector, next);
     }
 
     /**
-     * Returns a flow that calls the suspending function and then emits the elements of the flow that the function
-     * returns. The function is called by reflection, because Spring's own invocation would collect the flow in a
-     * coroutine whose end cannot be awaited.
+     * The function is called by reflection, because Spring's own invocation would collect the flow in a coroutine whose
+     * end cannot be awaited.
      */
     private static Flow<Object> flowFromSuspendingFunction(MethodInvocation suspending) {
         Method method = suspending.getMethod();

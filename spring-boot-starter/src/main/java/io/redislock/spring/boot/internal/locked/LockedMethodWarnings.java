@@ -13,10 +13,7 @@ import org.springframework.util.ClassUtils;
 /** Logs the warnings about one {@link Locked} method: things that work, but probably not as the author intended. */
 public final class LockedMethodWarnings {
 
-    /**
-     * The name of the warning about a bean that calls its own locked method. Like the other warning names here, it is a
-     * value for {@link Locked#suppressWarnings()}.
-     */
+    /** These names are the values of {@link Locked#suppressWarnings()}. */
     public static final String SELF_CALL = "self-call";
     static final String LATE_BODY = "late-body";
     public static final String HTTP_CLIENT = "http-client";
@@ -41,10 +38,7 @@ public final class LockedMethodWarnings {
         this.suppressedNames = List.of(locked.suppressWarnings());
     }
 
-    /**
-     * Logs a warning, unless the same finding has already been logged for the method. Every distinct finding is kept in
-     * memory, so its text must not contain the arguments of a call, or the memory used would grow without limit.
-     */
+    /** Every distinct finding is kept in memory, so its text must not contain the arguments of a call. */
     void warnOnce(String finding, String remedy) {
         if (reportedFindings.add(finding)) {
             LOG.warnSynchronouslyIfAllowed("@Locked on " + ClassUtils.getQualifiedMethodName(method) + ": " + finding
@@ -52,10 +46,6 @@ public final class LockedMethodWarnings {
         }
     }
 
-    /**
-     * Logs a warning once about something that may be intentional, unless the warning's name is listed in
-     * {@link Locked#suppressWarnings()}.
-     */
     public void warnUnlessSuppressed(String name, String finding, String remedy) {
         if (!isSuppressed(name)) {
             warnOnce(finding, remedy + " If this is intended, set suppressWarnings = \"" + name + "\" on "

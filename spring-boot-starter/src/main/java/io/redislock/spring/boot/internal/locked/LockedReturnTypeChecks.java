@@ -19,10 +19,7 @@ import org.springframework.util.ClassUtils;
 /** Checks the return type of a {@link Locked} method. */
 final class LockedReturnTypeChecks {
 
-    /**
-     * The maximum depth to which type arguments are searched for a publisher. A limit is needed because type arguments
-     * can be recursive, as in {@code Enum<E extends Enum<E>>}.
-     */
+    /** Type arguments can be recursive, as in {@code Enum<E extends Enum<E>>}. */
     private static final int MAX_GENERICS_DEPTH = 4;
     private static final List<String> HTTP_RESPONSE_CLASSES = List.of(
             "org.springframework.web.reactive.function.server.ServerResponse", "org.springframework.http.HttpEntity");
@@ -33,9 +30,8 @@ final class LockedReturnTypeChecks {
     }
 
     /**
-     * Checks that the return type of a {@code skipIfBusy} method allows the null or empty result of a skipped call. If
-     * it does not, this method logs a warning, or throws if the type is a primitive or its wrapper class. Scheduled
-     * methods are not checked, because their results are ignored.
+     * Warns or throws if the return type does not allow the null or empty result of a skipped call. The result of a
+     * scheduled method is ignored, so any type will do there.
      */
     static void checkReturnTypeSupportsSkipIfBusy(Method method, @Nullable ReactiveAdapter adapter,
             LockedMethodWarnings warnings) {
@@ -50,8 +46,7 @@ final class LockedReturnTypeChecks {
         String finding = "skipIfBusy leaves no result when the lock is busy, but the return type "
                 + type.getSimpleName() + " requires one";
         String remedy = "Return a nullable type, Unit or a publisher that may be empty, or remove skipIfBusy.";
-        // For a non-nullable type such as Kotlin's Int, the caller would unbox the null result of a skipped call and
-        // get a NullPointerException. So a warning is not enough.
+        // A warning is not enough for a type such as Kotlin's Int, because the caller would unbox the null.
         if (ClassUtils.isPrimitiveOrWrapper(type) && !ClassUtils.isVoidType(type)) {
             throw LockedMethod.refused(method, finding, remedy, null);
         }
@@ -85,20 +80,13 @@ final class LockedReturnTypeChecks {
                         || containsPublisher(argument, depth - 1));
     }
 
-    /**
-     * Returns whether the suspending function's result type is {@code Unit} or a type variable. A call that
-     * {@code skipIfBusy} skips has no result, which is acceptable for both: {@code Unit} needs no value, and a type
-     * variable may stand for a nullable type.
-     */
+    /** {@code Unit} needs no value, and a type variable may stand for a nullable type. */
     private static boolean returnsUnitOrTypeVariable(Method suspending) {
         ResolvableType result = suspendingReturnType(suspending);
         return result.toClass().getName().equals("kotlin.Unit") || result.getType() instanceof TypeVariable;
     }
 
-    /**
-     * Returns the result type of a suspending function. Kotlin compiles that type to the {@code T} of an additional
-     * last parameter, {@code Continuation<? super T>}.
-     */
+    /** Kotlin compiles the result type to the {@code T} of a last parameter, {@code Continuation<? super T>}. */
     private static ResolvableType suspendingReturnType(Method suspending) {
         ResolvableType type =
                 ResolvableType.forMethodParameter(suspending, suspending.getParameterCount() - 1).getGeneric();

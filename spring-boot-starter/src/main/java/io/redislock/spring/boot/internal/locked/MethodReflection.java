@@ -25,7 +25,7 @@ public final class MethodReflection {
     private MethodReflection() {
     }
 
-    /** Returns the names of the method's parameters, or an empty list if the class file does not record them. */
+    /** Returns an empty list if the class file does not record the names. */
     static List<String> parameterNames(Method method) {
         String[] names = PARAMETER_NAME_DISCOVERER.getParameterNames(method);
         return names == null ? List.of() : Arrays.asList(names);
@@ -54,7 +54,6 @@ public final class MethodReflection {
         }
     }
 
-    /** Returns the methods that the types in the {@link #typeHierarchy} declare, including overridden methods. */
     public static List<Method> allMethodsInHierarchy(Class<?> type) {
         return typeHierarchy(type).stream().flatMap(MethodReflection::declaredMethodsOrEmpty).toList();
     }
@@ -88,10 +87,9 @@ public final class MethodReflection {
     }
 
     /**
-     * Returns whether {@code method} has, at the index, the parameter type that {@code generic} has once its type
-     * variables are resolved for {@code type}. For example, {@code run(Long)} matches {@code run(T)} if {@code type}
-     * binds {@code T} to {@code Long}. In a Kotlin class, {@code run(long)} matches too, because Kotlin uses a
-     * primitive where it can.
+     * Compares a parameter after resolving type variables for {@code type}. For example, {@code run(Long)} matches
+     * {@code run(T)} if {@code type} binds {@code T} to {@code Long}. In a Kotlin class, {@code run(long)} matches too,
+     * because Kotlin uses a primitive where it can.
      */
     private static boolean matchesGenericParameter(Method method, Method generic, int index, Class<?> type) {
         if (generic.getGenericParameterTypes()[index] instanceof Class) {
@@ -103,19 +101,15 @@ public final class MethodReflection {
                         ? ClassUtils.resolvePrimitiveIfNecessary(own) : own);
     }
 
-    /**
-     * Returns whether the compiler generated the method only to forward to another method, as it does a bridge method.
-     * Such a method carries copies of the other method's annotations.
-     */
+    /** A generated method only forwards to another method, and carries copies of its annotations. */
     public static boolean isCompilerGenerated(Method method) {
         return method.isBridge() || method.isSynthetic() && Modifier.isStatic(method.getModifiers())
                 || isGeneratedByKotlinJvmOverloads(method);
     }
 
     /**
-     * Returns whether Kotlin generated the method for {@code @JvmOverloads}. That annotation is not retained at run
-     * time, so the method is recognized by its traits: it is final, its class has a {@code $default} method of the same
-     * name, and Kotlin's reflection does not know it as a function.
+     * {@code @JvmOverloads} is not retained at run time, so its overloads are recognized by their traits. The last test
+     * shows that Kotlin's reflection does not know the method as a function.
      */
     private static boolean isGeneratedByKotlinJvmOverloads(Method method) {
         return Modifier.isFinal(method.getModifiers()) && !Modifier.isStatic(method.getModifiers())

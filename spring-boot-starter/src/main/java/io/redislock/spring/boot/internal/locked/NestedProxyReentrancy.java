@@ -17,7 +17,6 @@ import reactor.util.context.ContextView;
  * <p>The nesting is detected during each call, because some targets are not known earlier. For example, a Spring Data
  * repository may forward a call to a fragment that is itself a proxy.
  *
- * @param lockedByOuterProxy whether an outer proxy has already locked this call of the method
  * @param forwardedMethodName the name of the method if this proxy's target is another proxy, otherwise {@code null}
  */
 record NestedProxyReentrancy(boolean lockedByOuterProxy, @Nullable String forwardedMethodName) {
@@ -43,14 +42,8 @@ record NestedProxyReentrancy(boolean lockedByOuterProxy, @Nullable String forwar
     }
 
     /**
-     * Adds or removes the context marker that says "an outer proxy has already locked this method".
-     *
-     * <p>If this proxy's target is another proxy, the marker is added. The inner proxy then acquires the lock
-     * reentrantly instead of waiting for it.
-     *
-     * <p>If the target is the real bean, the marker is removed. The marker contains only the method's name. If it
-     * stayed, and the bean called another locked method with the same name, that method would wrongly become reentrant
-     * too.
+     * The marker contains only the method's name, so it must not reach the real bean. If the bean called another locked
+     * method with the same name, that method would wrongly become reentrant too.
      */
     private Context putOrRemoveLockedMarker(Context context) {
         return forwardedMethodName == null ? context.delete(NestedProxyReentrancy.class)

@@ -18,17 +18,10 @@ import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.scheduling.annotation.Schedules;
 import org.springframework.scheduling.support.CronExpression;
 
-/**
- * Warns of lock options that make a {@link Scheduled} method run more or less often than intended. The checks compare
- * the lock's minimum hold ({@code atLeast} or {@code holdAfter}) with the job's period and with the time that other
- * instances wait for the lock.
- */
+/** Warns of lock options that make a {@link Scheduled} method run more or less often than intended. */
 final class ScheduledJobLockOptionWarnings {
 
-    /**
-     * The time from which a cron expression's triggers are sampled to find its shortest period. The date is arbitrary,
-     * but fixed, so that the warning does not depend on when the application starts.
-     */
+    /** The date is arbitrary, but fixed, so that the warning does not depend on when the application starts. */
     private static final LocalDateTime CRON_SAMPLE_START = LocalDateTime.of(2024, 1, 1, 0, 0);
     private static final int CRON_SAMPLE_SIZE = 16;
 
@@ -40,15 +33,9 @@ final class ScheduledJobLockOptionWarnings {
     }
 
     /**
-     * Warns if a scheduled job should run only once per trigger, but other application instances wait for its lock and
-     * then run it again. This method assumes that the job should run only once in two cases:
-     * <ul>
-     * <li>The lock has the option {@code atLeast} or {@code holdAfter}. These options can keep the lock held after the
-     *     job has ended, so that other instances do not repeat the run.
-     * <li>The job has a cron expression, and its lock is not a read lock.
-     * </ul>
-     * Other jobs get no warning, because a job that polls for work may well be meant to run on one instance after
-     * another.
+     * A job is assumed to be meant to run once per trigger if it has a minimum hold ({@code atLeast} or
+     * {@code holdAfter}), or if it has a cron expression and no read lock. Other jobs get no warning, because a job
+     * that polls may well be meant to run on one instance after another.
      */
     static void warnIfOtherInstancesRerun(Method method, boolean skipIfBusy, LockOptions options,
             UnaryOperator<String> placeholders, LockedMethodWarnings warnings) {
@@ -75,23 +62,19 @@ final class ScheduledJobLockOptionWarnings {
         return AnnotatedElementUtils.getMergedRepeatableAnnotations(method, Scheduled.class, Schedules.class).stream();
     }
 
-    /**
-     * Returns whether the schedule has a valid cron expression once its placeholders are resolved. The result is false
-     * for a disabled cron, and for a SpEL expression, which might disable the job.
-     */
+    /** The result is false for a disabled cron, and for a SpEL expression, which might disable the job. */
     private static boolean hasValidCron(Scheduled schedule, UnaryOperator<String> placeholders) {
         try {
             return CronExpression.isValidExpression(placeholders.apply(schedule.cron()));
         } catch (IllegalArgumentException unresolved) {
-            // A placeholder cannot be resolved. Spring reports that itself when it schedules the job.
+            // Spring reports the unresolved placeholder itself when it schedules the job.
             return false;
         }
     }
 
     /**
-     * Warns if the lock's {@code atLeast} or {@code holdAfter} is at least as long as the job's period. The lock is
-     * then still held at the next trigger, and that run is skipped. This happens even if the two are equal, because the
-     * lock is acquired slightly after the trigger.
+     * A minimum hold that equals the period already skips the next run, because the lock is acquired slightly after the
+     * trigger.
      */
     static void warnIfHoldCoversPeriod(
             Method method, LockOptions options, UnaryOperator<String> placeholders, LockedMethodWarnings warnings) {
@@ -109,10 +92,7 @@ final class ScheduledJobLockOptionWarnings {
                                 + "Otherwise keep " + attributeName + " and use @Scheduled(fixedDelay = 1000)."));
     }
 
-    /**
-     * Returns the times between the schedule's triggers: its fixed rate, or a sample of the gaps of its cron
-     * expression. The stream is empty for a fixed delay, which counts from the end of a run and so has no fixed period.
-     */
+    /** The stream is empty for a fixed delay, which counts from the end of a run and so has no fixed period. */
     private static Stream<Duration> triggerIntervals(Scheduled schedule, UnaryOperator<String> placeholders) {
         try {
             if (!schedule.cron().isEmpty()) {
