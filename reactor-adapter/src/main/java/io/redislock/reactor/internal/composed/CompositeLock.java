@@ -29,10 +29,7 @@ final class CompositeLock implements RedisLock, WorkContext {
 
     private final List<String> keys;
     private final List<RedisLock> parts;
-    /**
-     * The first of the combined locks that was found to be lost. It is remembered so that {@link #key} and
-     * {@link #loss} describe the same lock, even if another one is lost later.
-     */
+    /** Remembered so that {@link #key} and {@link #loss} describe the same part, even if another is lost later. */
     private final AtomicReference<@Nullable RedisLock> firstLostPart = new AtomicReference<>();
 
     CompositeLock(List<String> keys, List<RedisLock> parts) {
@@ -41,15 +38,13 @@ final class CompositeLock implements RedisLock, WorkContext {
     }
 
     /**
-     * Runs a command, such as a release, on each of the given locks, and emits whether every command emitted true.
-     * Every command runs to its end, even after a cancellation or an error. The first error is signalled once all
-     * commands have ended.
+     * Emits whether the command emitted true for every part. Every command runs to its end, even after a cancellation
+     * or an error. The first error is signalled once all commands have ended.
      */
     static Mono<Boolean> runOnAllParts(List<RedisLock> parts, Function<RedisLock, Mono<Boolean>> command) {
         List<Mono<Boolean>> commands = parts.stream().map(command).toList();
-        // Go from the last lock to the first, without waiting for replies. The order matters for a release. A competing
-        // caller acquires the same keys from first to last, so it is waiting for the first key. If that key were
-        // released first, the caller could wake up and find the other keys still locked.
+        // Go from the last part to the first, without waiting for replies. A competing caller waits for the first key.
+        // If that key were released first, the caller could wake up and find the other keys still locked.
         return Mono.defer(() -> Flux.range(1, commands.size())
                 .flatMap(fromEnd -> commands.get(commands.size() - fromEnd).materialize(), Integer.MAX_VALUE, 1)
                 .collectList()
@@ -72,10 +67,7 @@ final class CompositeLock implements RedisLock, WorkContext {
         return WorkContext.of(parts.get(0), caller);
     }
 
-    /**
-     * Returns the key of the first of the combined locks. Once one of the locks is lost, returns the key of that lock
-     * instead, so that the {@code LockLostException} names the key that was lost.
-     */
+    /** Once a part is lost, returns that part's key, so that the {@code LockLostException} names it. */
     @Override
     public String key() {
         return findLostPart().orElse(parts.get(0)).key();

@@ -25,9 +25,9 @@ import reactor.core.publisher.Mono;
 import reactor.util.retry.Retry;
 
 /**
- * Implements {@code whileLeader}: acquires the same lock again and again, and runs the work whenever the lock is held.
- * An {@link ElectAndLeadCycle} represents one round: the wait for the lock, and then the time as leader. In the first
- * round shown below, this process becomes the leader. In the second, the acquisition fails:
+ * Implements {@link ReactiveRedisLocks#whileLeader(String, LockOptions, Function)} as a series of cycles. Each
+ * {@link ElectAndLeadCycle} is one election, which is the wait for the lock, followed by a term as leader if the
+ * election is won. In the first cycle below, this process becomes the leader. In the second, the election fails:
  *
  * <pre>
  *   waits ---- elected ---- lost ---- the work has ended ---- delay ---- waits ...
@@ -43,10 +43,7 @@ public final class LeaderElection {
     private final LockOptions options;
     private final Mono<RedisLock> acquisition;
 
-    /**
-     * Prepares the election without sending a command. Invalid arguments throw here, as they do in
-     * {@link ReactiveRedisLocks#acquire}.
-     */
+    /** Invalid arguments throw here, as they do in {@link ReactiveRedisLocks#acquire}. */
     public LeaderElection(ReactiveRedisLocks locks, String key, LockOptions options) {
         if (Objects.requireNonNull(options, "options").isReadLock()) {
             throw new IllegalArgumentException("whileLeader cannot use readLock(): every candidate would lead");
@@ -59,9 +56,8 @@ public final class LeaderElection {
     }
 
     /**
-     * Acquires the lock with a fencing token. Falls back to {@code unfenced} if fencing is unsupported or the Redis
-     * user lacks the permissions. Every election tries fencing again, because permissions can change, and support may
-     * be unknown until Redis is connected.
+     * Falls back if fencing is unsupported or denied. Every election tries fencing again, because permissions can
+     * change, and support may be unknown until Redis is connected.
      */
     private Mono<RedisLock> acquireFencedOrFallBack(Mono<RedisLock> unfenced) {
         return Mono.defer(() -> locks.acquireOrFail(key, options.fenced()))
@@ -71,27 +67,21 @@ public final class LeaderElection {
                 .onErrorResume(IllegalArgumentException.class, unsupported -> unfenced);
     }
 
-    /**
-     * Runs the work each time this caller becomes the leader, and emits the work's values. See
-     * {@link ReactiveRedisLocks#whileLeader(String, LockOptions, Function)} for the contract.
-     */
     public <T> Flux<T> runWhileLeader(Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
         Objects.requireNonNull(work, "work");
         AtomicBoolean endedByClosing = new AtomicBoolean();
         return Flux.defer(() -> {
             ElectAndLeadCycle[] current = {firstCycle()};
             boolean resubscribedAfterClosing = endedByClosing.get();
-            // Pass the default options, so that a cancellation always stops the leader's work. The caller's options may
-            // include finishOnCancel, which lets cancelled work run to its end. A leader's work normally never ends
-            // by itself, so it would keep the lock forever.
+            // Pass the default options, because the caller's may include finishOnCancel. A leader's work normally never
+            // ends by itself, so it would keep the lock forever after a cancellation.
             return GuardedWork.<T>many(Mono.defer(() -> current[0].acquireLeadership()), LockOptions.defaults(), work)
                     // Keep retryWhen around both the acquisition and the work. Around the acquisition alone, retryWhen
                     // could discard a lock that arrives during a cancellation. That lock would never be released.
                     .retryWhen(Retry.from(failures -> failures.map(Retry.RetrySignal::failure).concatMap(failure -> {
                         if (!current[0].isElectionOrLeaseLost(failure) || current[0].isEndedByClosing(failure)) {
-                            // End the Flux with the failure instead of retrying. RetrySpec.filter is not used for this
-                            // decision. Given a fatal error, such as a LinkageError, a RetrySpec would throw it, and
-                            // the subscriber would get no signal.
+                            // RetrySpec.filter is not used, because a RetrySpec would throw a fatal error, such as a
+                            // LinkageError, and the subscriber would get no signal.
                             return Mono.error(failure).hide();
                         }
                         current[0] = current[0].nextCycleAfterBackoff();
@@ -99,9 +89,8 @@ public final class LeaderElection {
                     }).onErrorStop()))
                     .onErrorResume(failure -> current[0].isEndedByClosing(failure), failure -> {
                         endedByClosing.set(true);
-                        // When the ReactiveRedisLocks instance closes, this Flux completes normally. But a repeat()
-                        // downstream would then resubscribe forever, so later subscriptions fail with the error about
-                        // closing.
+                        // Closing completes this Flux normally. A repeat() downstream would then resubscribe forever,
+                        // so later subscriptions fail instead.
                         return resubscribedAfterClosing && current[0].wasStartedWhileClosing() ? Mono.error(failure)
                                 : Mono.empty();
                     });
@@ -112,7 +101,6 @@ public final class LeaderElection {
         return new ElectAndLeadCycle(Mono.just(0L), 0);
     }
 
-    /** One round of leader election: the wait for the lock and, if the lock is acquired, the time as leader. */
     public final class ElectAndLeadCycle {
 
         private final Mono<Long> startDelay;
@@ -125,10 +113,6 @@ public final class LeaderElection {
             this.failedElections = failedElections;
         }
 
-        /**
-         * Acquires the lock that makes this candidate the leader, waiting for as long as another candidate holds it. In
-         * every election but the first, it begins only after a backoff delay.
-         */
         public Mono<RedisLock> acquireLeadership() {
             return Mono.deferContextual(context -> {
                 WorkScope work = Objects.requireNonNull(CallContext.of(context).acquiringScope(), "around work");
@@ -148,10 +132,8 @@ public final class LeaderElection {
         }
 
         /**
-         * Passes on the failure of an election. Of several failures in a row, only the first is logged.
-         *
-         * <p>An election that starts while the {@code ReactiveRedisLocks} is closing fails at once. Its error is
-         * delayed, so that a caller's {@code retry()} does not become a busy loop.
+         * An election that starts while the locks are closing fails at once. Its error is delayed, so that a caller's
+         * {@code retry()} does not become a busy loop.
          */
         private Mono<RedisLock> logAndPropagateElectionFailure(Throwable failure) {
             if (failedElections == 0 && isElectionOrLeaseLost(failure) && !isEndedByClosing(failure)) {
@@ -163,29 +145,21 @@ public final class LeaderElection {
                     : error;
         }
 
-        /**
-         * Returns whether the failure means that the election failed or the leader's lease ended, as opposed to an
-         * invalid argument or an error of the work itself.
-         */
+        /** Returns false for other failures, such as an invalid argument or an error of the work itself. */
         public boolean isElectionOrLeaseLost(Throwable failure) {
             RedisLock wonLock = leaderLock;
             if (wonLock == null) {
                 return failure instanceof LockUnavailableException || failure instanceof LockNotAcquiredException;
             }
-            // The exception's key is deliberately not checked. The leader's work may hold other locks too. When Redis
-            // restarts or the ReactiveRedisLocks is closed, all these locks fail, and the exception may come from any
-            // of them. So check instead whether the leader's own lock is lost, or closing has begun.
+            // The exception's key is deliberately not checked. The work may hold other locks too. When Redis restarts
+            // or the locks close, all of them fail, and the exception may come from any of them.
             return (failure instanceof LockLostException || failure instanceof LockUnavailableException)
                     && (wonLock.loss().isPresent() || isClosing());
         }
 
-        /**
-         * Returns whether the failure was caused by closing the {@code ReactiveRedisLocks}. If so, no further election
-         * follows.
-         */
         public boolean isEndedByClosing(Throwable failure) {
-            // An overflow error can also result from closing. Suppose that the leader runs a withLock on each tick of a
-            // Flux.interval. During closing, new withLock calls stall, so the interval runs out of demand and fails.
+            // Closing can also cause an overflow. If the leader runs a withLock on each tick of a Flux.interval, those
+            // calls stall during closing, so the interval runs out of demand and fails.
             return isClosing() && (isElectionOrLeaseLost(failure) || Exceptions.isOverflow(failure));
         }
 
@@ -198,10 +172,7 @@ public final class LeaderElection {
             }
         }
 
-        /**
-         * Creates the next election. It starts after the leader's code has ended and a backoff delay has passed. The
-         * loss of the lock is not enough to start it, because blocking code may keep running after the loss.
-         */
+        /** The backoff begins when the work has ended, because blocking code may keep running after the loss. */
         public ElectAndLeadCycle nextCycleAfterBackoff() {
             boolean won = leaderLock != null;
             Mono<Long> delay = pause(Backoff.delay(requireWorkScope().time(), options, won ? 0 : failedElections));

@@ -16,11 +16,11 @@ import reactor.core.publisher.Operators;
 import reactor.util.context.Context;
 
 /**
- * Wraps the {@code Mono} that acquires the locks for {@code RedisLock.usingWhen}, so that no lock can leak. A
- * {@link UsingWhenLocksToRelease} records every lock that the {@code Mono} acquires.
+ * Wraps the acquisition of {@code RedisLock.usingWhen}, so that no lock can leak.
  *
- * <p>If the {@code Mono} fails, completes empty or is cancelled, this class releases the locks. Otherwise it emits them
- * as one {@link UsingWhenLockLossGuard}, which {@link GuardedWorkOperator} releases after the application's work.
+ * <p>If the acquisition fails, completes empty or is cancelled, this class releases the locks that its
+ * {@link UsingWhenLocksToRelease} has recorded. If a usable lock arrives first, this class emits them as one
+ * {@link UsingWhenLockLossGuard}, which {@link GuardedWorkOperator} releases even if it has cancelled meanwhile.
  */
 public final class LeakProofUsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
 
@@ -40,21 +40,12 @@ public final class LeakProofUsingWhenAcquisition extends Mono<UsingWhenLockLossG
     @Override
     public void subscribe(CoreSubscriber<? super UsingWhenLockLossGuard> actual) {
         AcquisitionSubscriber subscriber = new AcquisitionSubscriber(actual);
-        // Call onSubscribe before the acquisition starts, so that the subscriber can cancel from the beginning. The
-        // application's Mono may acquire a lock even before it signals onSubscribe.
+        // Call onSubscribe first, so that the subscriber can cancel from the beginning. The acquisition may acquire a
+        // lock even before it signals onSubscribe.
         actual.onSubscribe(subscriber);
         acquisition.subscribe(subscriber);
     }
 
-    /**
-     * Subscribes to the {@code Mono} that acquires the lock for {@code RedisLock.usingWhen}, and passes the lock
-     * downstream. The lock's arrival can race with a cancellation, but the lock is released either way:
-     * <ul>
-     * <li>If the cancellation comes first, this class releases the lock.
-     * <li>If the lock comes first, this class passes it on, and the downstream subscriber releases it even after
-     *     cancelling.
-     * </ul>
-     */
     private static final class AcquisitionSubscriber extends Operators.DeferredSubscription
             implements CoreSubscriber<RedisLock> {
 
@@ -78,10 +69,8 @@ public final class LeakProofUsingWhenAcquisition extends Mono<UsingWhenLockLossG
         @Override
         public void onNext(RedisLock emitted) {
             if (!tryClaimOutcome()) {
-                // RedisLock.usingWhen has already been cancelled or has otherwise ended, and now the application's Mono
-                // emits a lock. usingWhen releases the locks that the library granted to this subscription. But the
-                // emitted object may be something else: the application's own wrapper around a lock, or a lock acquired
-                // earlier. So release the emitted object here, or it could leak.
+                // The call has ended, and releases the locks that it was granted. But the emitted lock may be the
+                // application's own wrapper, or a lock acquired earlier, which would leak.
                 Mono.defer(emitted::release).subscribe(null, null, null, actual.currentContext());
                 return;
             }
@@ -90,8 +79,7 @@ public final class LeakProofUsingWhenAcquisition extends Mono<UsingWhenLockLossG
             try {
                 guard.requireHeld();
             } catch (Throwable unusable) {
-                // requireHeld() throws if any lock was lost, or if the emitted lock was released. It also calls the
-                // application's decorators of RedisLock, which can throw anything, so catch Throwable.
+                // requireHeld() also calls the application's decorators of RedisLock, which can throw anything.
                 releaseAllThenSignal(emitted, Mono.error(unusable));
                 return;
             }
@@ -132,13 +120,10 @@ public final class LeakProofUsingWhenAcquisition extends Mono<UsingWhenLockLossG
             return outcomeClaimed.compareAndSet(false, true);
         }
 
-        /**
-         * Releases all locks, and only then passes the outcome downstream, so that a retry of the whole call finds the
-         * keys free.
-         */
+        /** The outcome follows the release, so that a retry of the whole call finds the keys free. */
         private void releaseAllThenSignal(@Nullable RedisLock emitted, Mono<?> outcome) {
-            // hide() keeps then() from evaluating a Mono.error inline. Inline, an error that Reactor treats as fatal,
-            // such as a LinkageError, would be thrown and never reach the subscriber.
+            // Without hide(), then() would evaluate a Mono.error inline, and a fatal error such as a LinkageError would
+            // be thrown instead of reaching the subscriber.
             locksToRelease.endAndReleaseAll(emitted).onErrorComplete().then(outcome.hide())
                     .subscribe(null, actual::onError, actual::onComplete, actual.currentContext());
         }

@@ -33,15 +33,15 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * Acquires the locks of several keys, either all or none, for one call such as {@code withLocks}. The acquisition of a
- * single key is called a part.
+ * Acquires several keys, either all or none, for one call such as {@code withLocks}. The acquisition of a single key is
+ * called a part.
  *
- * <p>To prevent deadlocks, every call sorts its keys in their natural order. A call never waits for a key while it
- * holds a key that sorts later. Do not change this order: other processes and other versions of the library rely on it.
+ * <p>To prevent deadlocks, every call sorts its keys in their natural order, and never waits for a key while it holds
+ * one that sorts later. Do not change this order: other processes and other versions of the library rely on it.
  *
- * <p>The call first acquires only the first key. Competing calls for the same keys therefore wait at that key, and
- * leave the other keys free. The call then requests all other keys in parallel. If one of them is busy, the call
- * releases the later keys, and requests them again once it holds the busy key. Here b is busy:
+ * <p>The call begins with the first key alone, so that competing calls for the same keys wait there and leave the other
+ * keys free. It then requests the other keys in parallel. If one of them is busy, the call releases the later keys, and
+ * requests them again once it holds the busy key. Here b is busy:
  *
  * <pre>
  *   a   requested -- held ------------------------------------------------------
@@ -49,47 +49,33 @@ import reactor.util.context.ContextView;
  *   c                requested -- held, released     requested -- held: all held
  * </pre>
  *
- * <p>In two cases, the call requests the keys one at a time instead of in parallel:
- * <ul>
- * <li>The call has little waiting time left. With parallel requests, two competing calls can each get some of the keys.
- *     Resolving that conflict takes a few round trips, and the call could time out meanwhile.
- * <li>The process is under high load. The load counts as high when about two thousand keys have unfinished lock calls,
- *     or when the number of unfinished calls reaches half of the limit {@code maxPending}.
- * </ul>
+ * <p>The call requests the keys one at a time if it has too little time left for a conflict ({@link WaitBudget}), or if
+ * the process is under high load ({@code AdmissionControl.spareCapacityForParallelAcquisitions}).
  *
  * <p>Three things can go wrong before all keys are held:
  * <ul>
- * <li>The request for a key fails. The call first awaits the results for the earlier keys. If an earlier key is busy,
- *     the call ignores the error, because it will request all later keys again anyway. If it gets all earlier keys, the
- *     call releases them and fails with the error.
- * <li>A key is lost, for example by expiring. The call releases that key and the later ones, and acquires them again.
- *     If it has no waiting time left, the call fails instead.
- * <li>A key is revoked (taken from its holder on purpose). The call fails.
+ * <li>A part fails. The call first awaits the earlier parts. If one of them is busy, the error is ignored, because the
+ *     later keys will be requested again anyway. If it gets all earlier keys, it releases them and fails.
+ * <li>A key is lost. The call releases that key and the later ones, and acquires them again. If it has no waiting time
+ *     left, it fails instead.
+ * <li>A key is revoked. The call fails.
  * </ul>
  *
  * <p>This object's monitor guards the list of parts. No application code runs under it.
  */
 public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<RedisLock> {
 
-    /**
-     * The maximum number of distinct keys in one call. The number is limited because each busy key costs a round trip,
-     * during which the earlier keys stay locked.
-     */
+    /** The number is limited because each busy key costs a round trip, during which the earlier keys stay locked. */
     public static final int MAX_KEYS = 100;
 
     private final ReactiveRedisLocks locks;
     private final List<String> keys;
     private final WaitBudget budget;
-    /**
-     * The acquisitions of the keys that are currently held or requested, in the order of the keys. The outcome of an
-     * acquisition that has been removed from this list is ignored. Guarded by this object's monitor.
-     */
+    /** The parts that are held or requested, in the order of the keys. The outcome of a removed part is ignored. */
     private final List<KeyAcquisition> parts = new ArrayList<>();
     private final Sinks.One<RedisLock> outcome = Sinks.one();
     private volatile Context context = Context.empty();
-    /**
-     * Supplies how many keys may be requested in parallel under the current load. Zero or less means one at a time.
-     */
+    /** Supplies how many keys may be requested in parallel. Zero or less means one at a time. */
     private volatile LongSupplier spareCallCapacity = () -> 0;
     private boolean settled;
 
@@ -99,10 +85,6 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         this.budget = new WaitBudget(options);
     }
 
-    /**
-     * Acquires all keys, and emits one lock that represents them all. Otherwise behaves like
-     * {@link ReactiveRedisLocks#acquireOrFail}.
-     */
     public static Mono<RedisLock> acquireOrFail(ReactiveRedisLocks locks, Collection<String> keys,
             LockOptions options) {
         SortedSet<String> distinct = new TreeSet<>();
@@ -114,13 +96,13 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
                     "keys must have from 1 to " + MAX_KEYS + " distinct elements: " + distinct.size());
         }
         List<String> sorted = List.copyOf(distinct);
-        // This only validates the arguments: the call throws if they are invalid, and is never subscribed to.
+        // This only validates the arguments. The Monos are never subscribed to.
         sorted.forEach(key -> locks.acquireOrFail(key, options));
         return ThreadLocalRestoringSubscriber.publishInCallerContext(null,
                 new MonoDiscardOnCancel<>(() -> new MultiKeyAcquisition(locks, sorted, options), null));
     }
 
-    /** Splits a lock that {@link #acquireOrFail} has emitted into the lock of each key, in the order of the keys. */
+    /** Accepts only a lock that {@link #acquireOrFail} has emitted. The map is in the order of the keys. */
     public static Map<String, RedisLock> locksByKey(RedisLock compositeLock) {
         return ((CompositeLock) compositeLock).partsByKey();
     }
@@ -143,10 +125,6 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         lock.release().contextWrite(caller).subscribe();
     }
 
-    /**
-     * Applies a state change under the monitor, unless the outcome of the whole acquisition is already decided. The
-     * actions that the change adds to the {@link Steps} then run outside the monitor.
-     */
     private void updateUnlessSettled(Consumer<Steps> update) {
         Steps steps = new Steps();
         synchronized (this) {
@@ -184,10 +162,7 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         }
     }
 
-    /**
-     * Emits the combined lock if all keys are still held, and otherwise handles the first lost key. Each lock is
-     * checked directly, because its loss signal arrives a moment after the loss itself.
-     */
+    /** Checks each lock directly, because its loss signal arrives a moment after the loss itself. */
     private void completeIfAllHeld(List<KeyAcquisition> all) {
         List<RedisLock> held = acquiredLocksOf(all);
         for (int index = 0; index < held.size(); index++) {
@@ -208,12 +183,11 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         return parts.stream().map(part -> part.lock).filter(Objects::nonNull).toList();
     }
 
-    /** Releases all keys, and then ends the acquisition as {@code terminalSignal} does: empty or with an error. */
     private void releaseAllAndEnd(Mono<?> terminalSignal, Steps steps) {
         settled = true;
         Mono<Void> release = removePartsAndPrepareRelease(0, steps);
-        // hide() keeps then() from evaluating a Mono.error inline. Inline, an error that Reactor treats as fatal, such
-        // as a LinkageError, would be thrown and never reach the subscriber.
+        // Without hide(), then() would evaluate a Mono.error inline, and a fatal error such as a LinkageError would be
+        // thrown instead of reaching the subscriber.
         Mono<?> hidden = terminalSignal.hide();
         steps.then(() -> release.then(hidden).subscribe(null, outcome::tryEmitError, outcome::tryEmitEmpty));
     }
@@ -224,10 +198,7 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         }
     }
 
-    /**
-     * Removes the key acquisitions from the given index onward and cancels those that are still waiting. Returns a
-     * {@code Mono} that releases the locks which the removed acquisitions already hold.
-     */
+    /** Cancels the removed parts that are still waiting, and returns a {@code Mono} that releases the others. */
     private Mono<Void> removePartsAndPrepareRelease(int index, Steps steps) {
         List<KeyAcquisition> later = parts.subList(index, parts.size());
         later.stream().filter(part -> part.lock == null).forEach(part -> steps.then(part.acquireSubscription::dispose));
@@ -237,10 +208,7 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
                 .onErrorComplete().then().contextWrite(context);
     }
 
-    /**
-     * The acquisition of one of the keys. This subscriber accepts a lock even after it has cancelled its subscription,
-     * so that it can release that lock.
-     */
+    /** A part. It accepts a lock even after it has cancelled its subscription, so that it can release that lock. */
     private final class KeyAcquisition implements CoreSubscriber<RedisLock>, CallContext.MultiKeyCallbacks {
 
         private final int index;
@@ -248,10 +216,7 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         private final Disposable.Swap acquireSubscription = Disposables.swap();
         private volatile boolean servedByEngine;
         private volatile @Nullable RedisLock lock;
-        /**
-         * The error or empty completion with which this key's acquisition ended without a lock, or null if it has not
-         * ended that way. Guarded by the monitor of the {@code MultiKeyAcquisition}.
-         */
+        /** The error or empty completion of a part that ended without a lock. Guarded by the outer monitor. */
         private @Nullable Mono<?> terminalSignal;
 
         private KeyAcquisition(int index) {
@@ -265,10 +230,8 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
                 Mono.defer(() -> locks.acquireOrFail(keys.get(index), budget.optionsWithRemainingWait()))
                         .subscribe(this);
                 if (!servedByEngine) {
-                    // This multi-key call requests each key through ReactiveRedisLocks, which the application may have
-                    // wrapped. The wrapper has not passed this request on yet, and may be making it wait for another
-                    // caller. Waiting for one key while holding keys that sort after it can cause a deadlock. So treat
-                    // this key as busy, which releases those later keys.
+                    // A decorator has not passed the request on yet, and may be making it wait for another caller.
+                    // Treat the key as busy, because holding the later keys meanwhile could deadlock.
                     onWaitStarted();
                 }
             }
@@ -278,21 +241,16 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         public void attachEngine(EngineClockAndStatus engine) {
             servedByEngine = true;
             budget.startClock(engine.time());
-            // Allow the keys to be requested in parallel. That is free of deadlocks only if every busy key is reported,
-            // so that other keys can be given up. A test double might not report busy keys. The library's own
-            // ReactiveRedisLocks always does, and is the only implementation that calls attachEngine.
+            // Parallel requests are free of deadlocks only if every busy key is reported. The engine does that, but a
+            // test double might not, so they are allowed only from here on.
             spareCallCapacity = engine.spareCallCapacity();
         }
 
-        /**
-         * Called when this key is busy. Releases the keys that sort after it, because holding them while waiting could
-         * deadlock with another caller. They are requested again when this key has been acquired.
-         */
         @Override
         public void onWaitStarted() {
             updateIfStillCurrent(steps -> {
-                // Ignore a late "busy" report for a key that has already been acquired. Released keys are requested
-                // again when this key is acquired, so keys that were released now would never be requested again.
+                // Ignore a late report for a key that is already held. The later keys are requested again when this key
+                // is acquired, so keys that were released now would never be requested again.
                 if (lock == null) {
                     releasePartsFrom(index + 1, steps);
                 }
@@ -307,8 +265,7 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         private void reacquireLostKeyOrFail(@Nullable LockLoss reason) {
             updateIfStillCurrent(steps -> {
                 if (reason == LockLoss.MAX_HOLD_REACHED) {
-                    // MAX_HOLD_REACHED has two causes: maxHold has run out, or the lock was revoked. maxHold only
-                    // starts counting once all keys are held, which is not yet the case. So the lock was revoked.
+                    // maxHold starts counting only once all keys are held, so here this reason means a revocation.
                     releaseAllAndEnd(Mono.error(() -> new LockLostException(keys.get(index), reason, true)), steps);
                 } else if (budget.remainingWait().isZero()) {
                     releaseAllAndEnd(Mono.error(() -> Unavailable.unavailable(LockKey.of("", keys.get(index)),

@@ -16,17 +16,11 @@ import org.jspecify.annotations.Nullable;
 import reactor.util.context.ContextView;
 
 /**
- * Handles a call that acquires a key from inside another lock call, such as {@code withLock}. If the outer call holds
- * the same key:
- * <ul>
- * <li>A reentrant inner call shares the outer lock without sending a command. The inner call fails if it needs
- *     something that the outer lock lacks, such as a fencing token.
- * <li>A non-reentrant inner call tries to acquire the key as usual. This class logs a warning if the call would wait
- *     for the outer lock.
- * <li>Any inner call fails if it wants the write lock while the outer call holds the read lock.
- * </ul>
+ * Handles a call for a key that the enclosing work may already hold. A reentrant call joins that lease without sending
+ * a command. Any other call acquires as usual, with a warning if it would wait for the enclosing work. Either kind
+ * fails if it would upgrade a read lock to the write lock.
  *
- * @param issuer identifies the {@code ReactiveRedisLocks} on which the call is made
+ * @param issuer identifies the locks on which the call is made
  */
 public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOptions options) {
 
@@ -37,13 +31,10 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
             + " its own reader. Take the write lock first, or after the read lock is released";
 
     /**
-     * Lets a reentrant call share the lease that an outer call holds on the same key. An outer call is, for example, a
-     * {@code withLock} inside whose work this call was made. Returns a new {@code RedisLock} for that lease, or
-     * {@code null} if this call has to acquire the key itself.
+     * Returns a new handle for the enclosing lease, or {@code null} if this call has to acquire the key itself.
      *
-     * @throws IllegalStateException if the outer call's lock does not meet this call's options. For example, it is a
-     *     read lock and this call wants a write lock.
-     * @throws LockLostException if the lease that this call would share is lost
+     * @throws IllegalStateException if the enclosing lease does not meet this call's options
+     * @throws LockLostException if the lease that this call would join is lost
      */
     public @Nullable RedisLock joinEnclosingLease(WorkScope enclosing, ContextView context) {
         List<UndecoratedGrantedLock> grants = enclosing.findGrantsForKey(key);
@@ -61,8 +52,7 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
                 rejectionReason = obstacle;
                 continue;
             }
-            // If the enclosing lease is lost, the call fails instead of acquiring a new lease. A new lease would hide
-            // from the work that other callers may have held the key in between.
+            // A new lease would hide from the work that other callers may have held the key in between.
             LockLostException loss = grant.errorIfLost();
             if (loss != null) {
                 throw loss;
@@ -99,14 +89,10 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
         return null;
     }
 
-    /**
-     * Logs a warning if this non-reentrant call would wait for a lock that an outer call, such as a surrounding
-     * {@code withLock}, holds. Throws if the outer call holds a read lock and this call wants the write lock.
-     */
     private void warnOrFailOnSelfDeadlock(List<UndecoratedGrantedLock> grants) {
         for (UndecoratedGrantedLock grant : grants) {
             SharingMode heldSharing = SharingMode.of(grant.options());
-            // Ignore a lock that is held through a different ReactiveRedisLocks, which may use a different Redis.
+            // Another issuer may use a different Redis.
             if (grant.issuer() != issuer || !grant.isAcquired() || !heldSharing.isAllowedOnSameKeyAs(key.sharing())) {
                 continue;
             }

@@ -10,10 +10,8 @@ import java.util.stream.Stream;
 import reactor.core.publisher.Mono;
 
 /**
- * Reports when one of the locks of a {@code RedisLock.usingWhen} is lost, for example by expiring. {@code usingWhen}
- * then cancels its work. The guard watches all locks that the call held when the work began, as recorded by its
- * {@link UsingWhenLocksToRelease}. Releasing a lock does not count as losing it, so the work may release some of the
- * locks early.
+ * Watches all locks that a {@code RedisLock.usingWhen} held when its work began, so that the loss of any of them
+ * cancels the work. A release is not a loss, so the work may release some of the locks early.
  */
 final class UsingWhenLockLossGuard implements LockProtectingWork {
 
@@ -24,12 +22,8 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
     private final UsingWhenLocksToRelease locksToRelease;
 
     /**
-     * Creates the guard for the locks of one {@code RedisLock.usingWhen}. The {@code Mono} passed to {@code usingWhen}
-     * may acquire several locks, although it emits only one.
-     *
-     * @param emittedLock the lock that the {@code Mono} has emitted, which may be the application's own wrapper object
-     * @param otherLocks all other locks that the {@code Mono} has acquired and not released, including any lock inside
-     *     such a wrapper
+     * @param emittedLock the lock that the acquisition has emitted, which may be the application's own wrapper
+     * @param otherLocks the other locks that it has acquired and not released, including any inside such a wrapper
      */
     UsingWhenLockLossGuard(RedisLock emittedLock, List<RedisLock> otherLocks, boolean finishOnCancel,
             UsingWhenLocksToRelease locksToRelease) {
@@ -41,11 +35,6 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
         this.locksToRelease = locksToRelease;
     }
 
-    /**
-     * Checks that the work of {@code RedisLock.usingWhen} may start. Throws a {@code LockLostException} if any lock was
-     * lost. Throws an {@code IllegalStateException} if {@code emittedLock} is not held for another reason, for example
-     * because it was already released.
-     */
     void requireHeld() {
         if (!isAcquired()) {
             throw Objects.<RuntimeException>requireNonNullElseGet(errorIfLost(), () -> new IllegalStateException(
@@ -65,8 +54,8 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
     }
 
     /**
-     * Returns a {@code Mono} that releases all locks. Subscribe to it at once: calling this method already makes the
-     * {@link UsingWhenLocksToRelease} forget the locks, so nothing else will release them.
+     * Subscribe to the result at once. Calling this method already makes the {@link UsingWhenLocksToRelease} forget the
+     * locks, so nothing else will release them.
      */
     @Override
     public Mono<Boolean> release() {
