@@ -16,9 +16,8 @@ import reactor.core.publisher.MonoSink;
 import reactor.util.context.Context;
 
 /**
- * A caller of {@code singleFlight} that found no cached value, and waits for a {@link SingleFlightExecution} to compute
- * one. The result, a timeout and a cancellation can race. Only the one that removes this caller from the execution may
- * end the wait.
+ * A caller that waits for a flight. The result, a timeout and a cancellation can race. Only the one that removes this
+ * caller from the {@link SingleFlightExecution} may end the wait.
  */
 final class FlightCaller<T> {
 
@@ -28,13 +27,6 @@ final class FlightCaller<T> {
     private final MonoSink<Mono<T>> sink;
     private final Disposable.Composite waitResources = Disposables.composite();
 
-    /**
-     * Creates a caller of {@code singleFlight} that is not waiting yet.
-     *
-     * @param nested whether the call comes from code that is running under a lock
-     * @param sink receives a {@code Mono} of this caller's result when the wait ends. After a timeout, that
-     *     {@code Mono} looks the value up one last time.
-     */
     FlightCaller(SingleFlightRegistry flightRegistry, ValueLookupAndComputation<T> loader, boolean nested,
             MonoSink<Mono<T>> sink) {
         this.flightRegistry = flightRegistry;
@@ -60,8 +52,7 @@ final class FlightCaller<T> {
     }
 
     /**
-     * Counts this caller against {@code maxPending}, the limit on unfinished calls in this process. Dispose of the
-     * result to stop counting the caller.
+     * Counts this caller against {@code maxPending} until the result is disposed of.
      *
      * @throws io.redislock.LockUnavailableException if the process is overloaded or Redis is unreachable
      */
@@ -78,18 +69,10 @@ final class FlightCaller<T> {
         }
     }
 
-    /**
-     * Starts the timer that limits how long this caller waits for the result of {@code singleFlight}.
-     *
-     * @param admissionSlot counts this caller against {@code maxPending}, the limit on waiting calls. It is disposed of
-     *     when the wait ends.
-     * @param onTimeout called on the timer's thread when the time is up, with the time that the caller has waited
-     */
+    /** @param onTimeout called on the timer's thread, with the time that the caller has waited */
     void startWaitTimer(Disposable admissionSlot, Consumer<Duration> onTimeout) {
         Duration wait = WaitBudget.totalWait(loader.options());
-        // This caller counts toward the limit on unfinished calls until admissionSlot is disposed of. Add the slot to
-        // waitResources, whose contents are disposed of when the wait ends. If the wait is already over, add() disposes
-        // of the slot immediately, so the slot cannot leak.
+        // If the wait is already over, add() disposes of the slot at once, so it cannot leak.
         waitResources.add(admissionSlot);
         waitResources.add(flightRegistry.time.schedule(() -> onTimeout.accept(wait), wait));
     }
@@ -99,16 +82,12 @@ final class FlightCaller<T> {
     }
 
     /**
-     * Ends this caller's wait, and delivers the outcome on another thread.
-     *
-     * <p>Many callers of {@code singleFlight} can receive the same result. Each delivery is always a separate task,
-     * because otherwise one slow subscriber would hold up all the callers after it.
+     * Delivers the outcome in a task of its own on another thread, so that one slow subscriber does not hold up the
+     * other callers. On an event loop, all their subscribers would run back to back and could stall it, because the
+     * loop's time budget is not checked again for each caller.
      */
     void finishWith(Mono<T> outcome) {
         waitResources.dispose();
-        // The shared result may arrive on an event loop. If it were delivered there, the subscribers of all waiting
-        // callers would run back to back and could stall the loop. The library's usual time limit for subscribers on an
-        // event loop would not help, because it is not checked again for each of these callers.
         flightRegistry.signals.deliverOnOtherThread(() -> sink.success(outcome));
     }
 }

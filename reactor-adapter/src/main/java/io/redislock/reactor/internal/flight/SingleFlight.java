@@ -15,29 +15,15 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * Creates the {@code Mono} of a {@link ReactiveRedisLocks#singleFlight} call, which looks a value up and computes a
- * missing value under a lock. There are two variants:
- * <ul>
- * <li>In the library's own implementation, concurrent callers for a key share one computation.
- * <li>In the interface's default method, each caller takes the lock separately.
- * </ul>
+ * Creates the {@code Mono} of a {@link ReactiveRedisLocks#singleFlight} call. The engine makes <i>coalesced</i> calls,
+ * which share a flight. The interface's default method makes <i>independent</i> calls, each of which takes the lock
+ * itself after a miss. In both cases, invalid arguments throw before any subscription.
  */
 public final class SingleFlight {
 
-    /**
-     * Identifies the lock under which a {@code singleFlight} computation runs, and serves as a key in that
-     * computation's Reactor context. If the computation calls {@code singleFlight} again for the same lock, the inner
-     * call finds the context entry, and so detects that it would wait for itself.
-     */
     private record SelfDeadlockDetectionKey(ReactiveRedisLocks locks, String key) {
     }
 
-    /**
-     * Two callbacks that a decorator of {@code ReactiveRedisLocks} passes along when it delegates a
-     * {@code singleFlight} call. The first wraps the {@code Mono} that acquires the lock, for example to observe it.
-     * The second cleans the Reactor context for the computation. All callers share that computation, so it must not
-     * inherit what belongs to just one of them, such as a transaction.
-     */
     private record LocksDecoratorHooks(Function<Mono<RedisLock>, Mono<RedisLock>> decorateAcquisition,
             Function<Context, Context> detachContext) {
 
@@ -50,17 +36,12 @@ public final class SingleFlight {
     private SingleFlight() {
     }
 
-    /**
-     * Creates a call whose subscribers share one computation with all other callers for the same key in this locks
-     * instance. Invalid arguments throw here, before any subscription.
-     */
     public static <T> Mono<T> createCoalescedCall(SingleFlightRegistry flightRegistry, LockKey key,
             ReactiveRedisLocks locks, LockOptions options,
             Mono<T> lookup, Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
         ValueLookupAndComputation<T> loader = validateAndBundleLoaderArguments(locks, key.name(), options, lookup,
                 compute);
-        // Call acquireOrFail only to validate the options, and discard its Mono: the method throws at once if an option
-        // is unsupported. Otherwise the mistake would stay hidden until a lookup finds no value and the lock is needed.
+        // This only validates the options. An unsupported one would otherwise stay hidden until a lookup misses.
         locks.acquireOrFail(key.name(), options);
         return callWithDecoratorHooksFromContext(hooks ->
                 flightRegistry.lookUpOrJoinFlight(loader, (callOptions, work) -> Mono.defer(() -> GuardedWork.one(
@@ -69,11 +50,6 @@ public final class SingleFlight {
                 .contextWrite(hooks.detachContext), key));
     }
 
-    /**
-     * Creates a {@code singleFlight} call whose subscribers do not share a computation. Each subscriber first runs
-     * {@code lookup}. If that finds no value, the subscriber takes the lock itself, runs {@code lookup} again, and runs
-     * {@code compute} if there is still no value. Invalid arguments throw here, before any subscription.
-     */
     public static <T> Mono<T> createIndependentCall(ReactiveRedisLocks locks, String key, LockOptions options,
             Mono<T> lookup, Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
         ValueLookupAndComputation<T> loader = validateAndBundleLoaderArguments(locks, key, options, lookup, compute);
@@ -92,14 +68,13 @@ public final class SingleFlight {
     }
 
     /**
-     * Lets a decorator of {@code ReactiveRedisLocks} customize a {@code singleFlight} call that it passes on to its
-     * delegate. The two callbacks travel in the call's Reactor context, so they reach the delegate even if other code
-     * has wrapped the {@code Mono}.
+     * Lets a decorator of the locks customize a {@code singleFlight} call that it delegates. The hooks travel in the
+     * Reactor context, so they reach the delegate even if other code has wrapped the {@code Mono}.
      *
-     * @param decorateAcquisition wraps each {@code Mono} with which the call acquires the lock
-     * @param detachContext cleans the Reactor context that the shared computation inherits from the caller that starts
-     *     it. The computation may outlive that caller, so this function removes entries such as the caller's
-     *     transaction.
+     * @param decorateAcquisition wraps each {@code Mono} with which the call acquires the lock, for example to observe
+     *     it
+     * @param detachContext removes what belongs to one caller, such as its transaction, from the context that a flight
+     *     inherits. The flight is shared, and may outlive the caller that started it.
      */
     public static <T> Mono<T> putDecoratorHooksInContext(Mono<T> delegated,
             UnaryOperator<Mono<RedisLock>> decorateAcquisition, UnaryOperator<Context> detachContext) {
@@ -111,11 +86,7 @@ public final class SingleFlight {
         });
     }
 
-    /**
-     * Takes the decorators' callbacks out of the Reactor context, and runs the given function with them. A decorator of
-     * {@code ReactiveRedisLocks} stores such callbacks to customize one {@code singleFlight}, for example to observe
-     * its lock acquisition. If the callbacks stayed in the context, a nested {@code singleFlight} would apply them too.
-     */
+    /** Takes the hooks out of the context, or a nested {@code singleFlight} would apply them too. */
     private static <T> Mono<T> callWithDecoratorHooksFromContext(Function<LocksDecoratorHooks, Mono<T>> call) {
         return Mono.deferContextual(context -> call.apply(LocksDecoratorHooks.of(context))
                 .contextWrite(inner -> CallContext.withoutUsingWhenOwnership(inner.delete(LocksDecoratorHooks.class))));

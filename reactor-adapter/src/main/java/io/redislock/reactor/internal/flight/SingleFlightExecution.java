@@ -24,23 +24,17 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 
 /**
- * One load of a missing value for {@code singleFlight}, called a flight. Within one {@code ReactiveRedisLocks},
- * concurrent callers that need the same key share one flight. The flight has its own subscription, so one caller's
- * cancellation or failure does not affect the others.
+ * One flight. It has its own subscription, so one caller's cancellation or failure does not affect the others.
  *
  * <p>The flight takes the lock, looks the value up again, and computes it if it is still missing. It then releases the
  * lock and gives all callers the result. New callers can join until the result is known. If all callers leave before
  * the computation has begun, the flight is cancelled.
  *
- * <p>Each caller's options set a maximum wait, which applies as follows:
- * <ul>
- *   <li>For the first caller, the maximum covers only the wait for the lock, as in {@code withLock}. The flight always
- *       makes at least one attempt. If this wait runs out, the flight requests the lock again for the remaining
- *       callers.
- *   <li>For a later caller, the maximum covers the whole wait for the result, including the computation.
- * </ul>
+ * <p>The first caller's maximum wait covers only the wait for the lock, as in {@code withLock}, and allows at least one
+ * attempt. If it runs out, the flight acquires again for the remaining callers. A later caller has a timer, and its
+ * maximum covers the whole wait for the result, including the computation.
  *
- * <p>This object's monitor guards the set of callers. No application code runs under that monitor.
+ * <p>This object's monitor guards the set of callers. No application code runs under it.
  */
 final class SingleFlightExecution<T> {
 
@@ -79,16 +73,14 @@ final class SingleFlightExecution<T> {
     }
 
     /**
-     * Adds a caller to those that share this {@code singleFlight} computation, and starts the timer that limits the
-     * caller's wait. Returns false if this computation no longer accepts callers; the caller then needs a new one.
+     * Returns false if the flight is closed to new callers.
      *
      * @throws LockUnavailableException if the process is overloaded or Redis is unreachable
      */
     boolean tryJoin(FlightCaller<T> caller) {
         RedisLock held = lock;
         if (held != null && !held.isAcquired()) {
-            // This computation has lost or released its lock, so the caller must start a new one. Otherwise the caller
-            // could fail because of a loss that happened before it arrived.
+            // The caller needs a new flight, or it could fail because of a loss that happened before it arrived.
             closeToNewCallers();
             return false;
         }
@@ -104,34 +96,27 @@ final class SingleFlightExecution<T> {
     }
 
     private void acquireAndLoad(LockOptions options, Context context, Consumer<Throwable> onError) {
-        // One caller may have called singleFlight from blocking code that holds another lock. A thread-local then marks
-        // every lock call on this thread as nested in that outer lock. Clear the thread-local while subscribing.
-        // Otherwise the computation, which all callers share, would be tied to that one caller's lock and could end
-        // with it.
+        // If the call comes from a blocking function under another lock, a thread-local marks every call on this thread
+        // as nested in that work. Clear it, or the shared flight would be tied to that caller's lock and could end with
+        // it.
         BlockingWorkThreadMarker blockedThread = BlockingWorkThreadMarker.swapCurrent(null);
         try {
             if (!isClosedToNewCallers()) {
-                // The caller that started this computation may be blocking its thread until the result arrives. The
-                // Reactor context records that thread, so subscribe with that entry intact. The library then keeps the
-                // computation's tasks off the blocked thread, where they would never run.
+                // The first caller may be blocking its thread until the result arrives. The context still records that
+                // thread, so that the engine keeps the flight's tasks off it, where they would never run.
                 subscriptions.add(lockRunner.withLock(options, this::loadUnderLock).singleOptional()
                         .subscribe(value -> finishAllCallers(caller -> Mono.justOrEmpty(value)), onError, null,
                                 context));
             }
         } catch (Throwable fatal) {
-            // Reactor throws fatal errors instead of signalling them. Without this catch, this computation would never
-            // end, and later callers for the same key would wait for its result in vain.
+            // Reactor throws fatal errors instead of signalling them. The flight would never end, and later callers
+            // would wait for it in vain.
             failAllCallers(fatal);
         } finally {
             BlockingWorkThreadMarker.swapCurrent(blockedThread);
         }
     }
 
-    /**
-     * Looks the value up again under the lock, and computes it if it is still missing. Losing the lock cancels the
-     * returned {@code Mono}. Once that {@code Mono} has completed, failed or been cancelled, no more callers can join
-     * this computation to share its result.
-     */
     private Mono<T> loadUnderLock(RedisLock acquired) {
         acquiredNanos = flightRegistry.time.nanoTime();
         lock = acquired;
@@ -140,16 +125,10 @@ final class SingleFlightExecution<T> {
     }
 
     /**
-     * Handles a failure of the one {@code withLock} that loads a value for several {@code singleFlight} callers.
-     * Normally, all those callers fail.
+     * During a drain or an overload, the engine may still admit a nested call when it turns others away. So if an
+     * ordinary acquisition finds the lock unavailable, it is repeated for the nested callers, and the others fail.
      *
-     * <p>A caller that already holds another lock may get a second chance. During shutdown or overload, the library
-     * rejects ordinary lock requests, but may still accept requests from lock holders, so that they can finish. So if
-     * an ordinary request fails to acquire the lock with a {@code LockUnavailableException}, this method repeats it for
-     * the lock holders. The remaining callers fail.
-     *
-     * @param nested whether the failed request was already made for a caller that holds another lock. If so, the
-     *     request is not repeated.
+     * @param nested whether the failed acquisition was already made for a nested caller
      */
     private void failCallersOrRetryForNested(Throwable failure, boolean nested) {
         if (failure instanceof LockUnavailableException && lock == null && !nested) {
@@ -160,19 +139,14 @@ final class SingleFlightExecution<T> {
     }
 
     /**
-     * Handles a failure to acquire the lock, for which several callers of {@code singleFlight} may be waiting. Ends the
-     * wait of the callers that match {@code affected}. The caller that first requested the lock is always among them.
-     * Then requests the lock again for the remaining callers. The new request has no time limit, because each of those
-     * callers has its own timeout.
+     * Ends the wait of the affected callers, which always include the first, and acquires again for the rest. That
+     * acquisition has no time limit, because each remaining caller has its own timer.
      */
     private void dismissCallersAndReacquireForRest(Predicate<FlightCaller<T>> affected,
             Function<FlightCaller<T>, Mono<T>> outcome) {
         copyCallers().stream().filter(affected).forEach(caller -> removeAndFinishCaller(caller, outcome.apply(caller)));
         boolean nested = copyCallers().stream().anyMatch(FlightCaller::isCalledFromLockedWork);
-        // Acquire the lock again on behalf of the callers that still wait for the value. Each of these callers counts
-        // toward the process's limit on unfinished calls, and the acquisition counts as one more call. The callers
-        // alone could fill that limit, and the acquisition that they need would then be refused. So give the
-        // acquisition priority in load shedding.
+        // The acquisition needs priority, because the flight's own callers could fill maxPending and get it refused.
         acquireAndLoad(WaitBudget.withEndlessWait(loader.options()),
                 CallContext.withAdmissionPriority(CallContext.withoutEnclosingWork(firstCaller.context(), nested)),
                 failure -> failCallersOrRetryForNested(failure, nested));
@@ -207,19 +181,16 @@ final class SingleFlightExecution<T> {
             }
             closeToNewCallers();
         }
-        // No caller wants the value any more, and its computation has not begun, so cancel the load. Cancelling runs
-        // the application's cancel handlers, which may be slow. If the current thread is the library's timer thread,
-        // cancel on another thread, so that those handlers cannot delay other timeouts.
+        // Cancelling runs the application's cancel handlers, which may be slow and must not delay other timeouts.
         flightRegistry.signals.runOffTimerThread(subscriptions::dispose);
         return true;
     }
 
     private void failAllCallers(Throwable failure) {
         RedisLock held = lock;
-        // If the lock was acquired but all callers have stopped waiting, no caller receives this error, so log it.
-        // Loads for a Spring cache are exempt. They normally report their own failures as result values, so an error
-        // here usually just says that the lock was lost. A cache load carries on without its lock, so logging that
-        // error would be a false alarm.
+        // Log an error that no caller is left to receive. Loads for a Spring cache are exempt: they normally report
+        // their failures as values, so an error here is usually a loss. Such a load carries on without its lock, so the
+        // log line would be a false alarm.
         if (!finishAllCallers(errorPerCaller(failure)) && held != null
                 && !ExpectedLockDeletionMarker.isMarked(firstCaller.context())) {
             GuardedWork.logUnawaited(held, failure);
@@ -227,27 +198,18 @@ final class SingleFlightExecution<T> {
     }
 
     /**
-     * Returns a function that creates a failing {@code Mono} for each caller. The first caller gets the original error.
-     * The others get the result of {@link FlightErrorCopier#copyForOtherCaller}.
-     *
-     * <p>Each {@code Mono} is wrapped in {@code hide()}, which makes {@code flatMap} subscribe to it instead of
-     * evaluating it directly. A direct evaluation would throw a fatal error, such as a {@code LinkageError}, instead of
-     * passing it to {@code onError}.
+     * Without {@code hide()}, {@code flatMap} would evaluate each {@code Mono} inline, and a fatal error such as a
+     * {@code LinkageError} would be thrown instead of reaching the subscriber.
      */
     private Function<FlightCaller<T>, Mono<T>> errorPerCaller(Throwable failure) {
-        // Copy the error now, before the first caller gets the original. That caller may be running inside an outer
-        // withLock, which would mark the exception object as "thrown by application code". The other callers would then
-        // get that marked exception too. They would fail with it, even if they have a fallback for an unavailable lock,
-        // because such fallbacks skip marked exceptions.
+        // Copy the error before the first caller gets the original, which an outer withLock could mark as an error of
+        // its work. The other callers would then get the marked error, and their fallbacks would skip it.
         Throwable template = FlightErrorCopier.copyForOtherCaller(failure);
         return caller -> Mono.<T>error(() -> caller == firstCaller ? failure
                 : FlightErrorCopier.copyForOtherCaller(template)).hide();
     }
 
-    /**
-     * Delivers a result or error to every caller that is waiting for this shared computation, and stops new callers
-     * from joining. Returns whether any caller was waiting.
-     */
+    /** Returns whether any caller was waiting. */
     private boolean finishAllCallers(Function<FlightCaller<T>, Mono<T>> outcome) {
         List<FlightCaller<T>> all;
         synchronized (this) {
@@ -270,8 +232,7 @@ final class SingleFlightExecution<T> {
 
     private synchronized void closeToNewCallers() {
         closedToNewCallers = true;
-        // Remove this computation from the map of running computations before leaving the monitor. Otherwise a new
-        // caller could fail to join it, look in the map again, and find the same closed computation.
+        // Do this under the monitor, or a caller that failed to join could find the same closed flight again.
         flightRegistry.remove(key, this);
     }
 

@@ -16,11 +16,7 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
-/**
- * Keeps the {@code singleFlight} computations of one {@code ReactiveRedisLocks} that new callers can still join,
- * indexed by lock key. A caller first runs its own lookup, for example in a cache. If that finds no value, the caller
- * joins the computation for its key, or starts one.
- */
+/** Keeps the flights of one {@code ReactiveRedisLocks} that new callers can still join. */
 public final class SingleFlightRegistry {
 
     final TimeSource time;
@@ -31,11 +27,6 @@ public final class SingleFlightRegistry {
     private final Object issuer;
     private final Map<LockKey, SingleFlightExecution<?>> joinableFlights = new ConcurrentHashMap<>();
 
-    /**
-     * Creates the registry for one {@code ReactiveRedisLocks}.
-     *
-     * @param issuer the identity of that instance, used to tell its locks from the locks of other instances
-     */
     public SingleFlightRegistry(Object issuer, TimeSource time, ShutdownPhaseTracker shutdown,
             CallbackThreadChooser signals, AdmissionControl admission) {
         this.issuer = issuer;
@@ -45,7 +36,6 @@ public final class SingleFlightRegistry {
         this.admission = admission;
     }
 
-    /** Removes a shared computation, so that the next caller that finds no value for the key starts a new one. */
     void remove(LockKey key, SingleFlightExecution<?> flight) {
         joinableFlights.remove(key, flight);
     }
@@ -53,8 +43,7 @@ public final class SingleFlightRegistry {
     <T> Mono<T> lookUpOrJoinFlight(ValueLookupAndComputation<T> loader,
             ValueLookupAndComputation.LockRunner<T> lockRunner, LockKey key) {
         return signals.publishOnScheduler(key, Mono.deferContextual(context -> {
-            // Find out now, before looking up the cached value, whether the caller is running under a lock. For
-            // blocking code, the answer comes from a thread-local, and the lookup may switch to another thread.
+            // Ask before the lookup, which may switch threads. For blocking work, the answer is in a thread-local.
             WorkScope enclosing = CallContext.of(context).enclosingRunningScope();
             boolean nested = CallContext.of(context).isInsideRunningWork();
             return loader.lookUpOrElse(Mono.defer(() -> isKeyHeldByEnclosingWork(enclosing, key)
@@ -87,7 +76,7 @@ public final class SingleFlightRegistry {
                 .flatMap(Function.identity());
     }
 
-    // The cast is unchecked, but callers that use the same key load the same value, and therefore the same type.
+    // Callers that use the same key load the same value, and therefore the same type.
     @SuppressWarnings("unchecked")
     private <T> void joinOrStartFlight(FlightCaller<T> caller, ValueLookupAndComputation.LockRunner<T> lockRunner,
             LockKey key) {

@@ -10,25 +10,19 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
 /**
- * Holds the two steps that one caller has passed to {@code singleFlight}: {@code lookup} finds an existing value, and
- * {@code compute} produces a missing one. This class takes no lock itself.
+ * The two steps that one caller has passed to {@code singleFlight}. This class takes no lock itself.
  *
  * @param computationContextKey the Reactor context key that holds the lock while {@code compute} runs. It lets a nested
- *     {@code singleFlight} for the same value fail instead of deadlocking.
+ *     {@code singleFlight} for the same value fail instead of waiting for itself.
  */
 record ValueLookupAndComputation<T>(String key, LockOptions options, Mono<T> lookup,
         Function<? super RedisLock, ? extends Mono<? extends T>> compute, Object computationContextKey) {
 
-    /** Acquires the lock of the value's key, runs the given work, and releases the lock. */
     interface LockRunner<T> {
 
         Mono<T> withLock(LockOptions options, Function<RedisLock, Mono<T>> work);
     }
 
-    /**
-     * Looks the value up without a lock, and continues with {@code onMiss} if there is none. If this call comes from
-     * inside the computation of the same value, a miss fails instead, because the call would wait for itself.
-     */
     Mono<T> lookUpOrElse(Mono<T> onMiss) {
         return lookup.switchIfEmpty(Mono.deferContextual(context -> isInsideOwnComputation(context)
                 ? selfDeadlockError() : onMiss));
@@ -43,12 +37,7 @@ record ValueLookupAndComputation<T>(String key, LockOptions options, Mono<T> loo
                 + " would wait for itself: the enclosing work holds that lock. Use another key"));
     }
 
-    /**
-     * Looks the value up again while the lock is held, and computes it if it is still missing.
-     *
-     * @param tryBeginComputing called after a miss. If it returns false, the value is no longer wanted and the result
-     *     is empty.
-     */
+    /** @param tryBeginComputing called after a miss; returns false if the value is no longer wanted */
     Mono<T> lookUpOrCompute(RedisLock lock, BooleanSupplier tryBeginComputing) {
         return lookup.switchIfEmpty(Mono.defer(() -> tryBeginComputing.getAsBoolean() ? computeValue(lock)
                 : Mono.empty()))
@@ -59,16 +48,12 @@ record ValueLookupAndComputation<T>(String key, LockOptions options, Mono<T> loo
         try {
             return Objects.requireNonNull(compute.apply(lock), "compute returned null instead of a Mono");
         } catch (Throwable thrown) {
-            // Catch even fatal errors, such as a LinkageError, and turn them into an error signal. Reactor would
-            // rethrow them on the current thread, and the subscriber would never be told.
+            // Reactor would rethrow a fatal error, such as a LinkageError, and the subscriber would never be told.
             return Mono.error(thrown);
         }
     }
 
-    /**
-     * Looks the value up one last time after the lock could not be acquired, and fails with the given error if it is
-     * still missing. The lock's holder may have stored the value without having released the lock yet.
-     */
+    /** Makes a last lookup, because the lock's holder may have stored the value without having released yet. */
     Mono<T> lookUpOrFail(Throwable notAcquiredError) {
         return lookup.switchIfEmpty(Mono.error(notAcquiredError));
     }
