@@ -20,8 +20,6 @@ public final class DefaultInstanceName {
     }
 
     /**
-     * Returns the default instance name for this process.
-     *
      * @param application the application's name, or {@code null} to use the name of the main class or jar. The command
      *     line's arguments are left out, because they may be secret.
      */

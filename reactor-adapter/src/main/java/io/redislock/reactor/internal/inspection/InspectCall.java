@@ -24,9 +24,8 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /**
- * One call of {@code inspect}, which reports who holds a lock. It first reads the lock's leases from Redis. For each
- * lease that is held elsewhere, it then reads the holder note: a separate Redis key that says which application
- * instance holds the lease, and since when.
+ * One call of {@code inspect}. It reads the key's leases from Redis, and then the {@link HolderNote} of each lease that
+ * is held elsewhere.
  */
 public record InspectCall(LockStore store, TimeSource clock, ShutdownPhaseTracker shutdown, HolderNoteWriter localNotes,
         LockTable table, LockKey key, LockOptions options) {
@@ -52,11 +51,8 @@ public record InspectCall(LockStore store, TimeSource clock, ShutdownPhaseTracke
     }
 
     /**
-     * Fills {@code notes} with a {@code HolderNote} for each lease on the key. A note says which application instance
-     * holds the lease, and since when. The map's key is the value that identifies the holder in Redis.
-     *
-     * <p>The notes for leases that this {@code ReactiveRedisLocks} holds are created locally. The others are read from
-     * Redis. If a note cannot be read in time, it is left out, and the holder is reported as unknown.
+     * Fills {@code notes}, by owner value. If a note cannot be read in time, it is left out, and the holder is reported
+     * as unknown.
      */
     private Flux<String> readHolderNotes(StoredLock stored, Map<String, HolderNote> notes) {
         table.holders(key).forEach(held -> notes.put(held.ownedKey().value(), localNotes.createNoteFor(held)));

@@ -16,19 +16,12 @@ import java.util.function.Function;
 import java.util.stream.Stream;
 import reactor.util.context.ContextView;
 
-/**
- * Lets an operator list and revoke the locks that one {@code ReactiveRedisLocks} holds. It also lets listeners look up
- * how long the oldest lock of a given name has been held.
- */
+/** Lists and revokes the leases of one {@code ReactiveRedisLocks}, and lets listeners look up their age. */
 public final class LocalHoldInspectorAndRevoker {
 
     private final LockTable table;
 
-    /**
-     * The function that returns, for a lock name, how long the oldest lock of that name has been held. Each
-     * {@link HoldAgeListener} receives it, but may refer to it only weakly, so this field keeps it from being garbage
-     * collected.
-     */
+    /** A {@link HoldAgeListener} may refer to this function only weakly, so this field keeps it reachable. */
     private final Function<String, Duration> oldestHoldAgeByName = this::oldestHoldAge;
 
     public LocalHoldInspectorAndRevoker(LockTable table) {
@@ -41,19 +34,12 @@ public final class LocalHoldInspectorAndRevoker {
         }
     }
 
-    /** Returns the locks that this instance holds, oldest first. */
     public List<LocalHold> listHolds() {
         return heldLeases().map(LocalHoldInspectorAndRevoker::toLocalHold)
                 .sorted(Comparator.comparing(LocalHold::heldFor).reversed()).toList();
     }
 
-    /**
-     * Revokes every lease that this instance holds on the key, and returns whether any lease was revoked. A lease that
-     * was revoked earlier and is still held counts too.
-     *
-     * @param caller the caller's Reactor context. If it contains a {@link TimeUntilFreeAfterRevoke}, this method stores
-     *     the longest remaining lifetime of the revoked leases in that object.
-     */
+    /** Returns whether any lease on the key was revoked. One that was revoked earlier and is still held counts too. */
     public boolean revoke(LockKey key, ContextView caller) {
         boolean anyRevoked = false;
         for (HeldLease held : table.holders(key)) {
@@ -86,9 +72,8 @@ public final class LocalHoldInspectorAndRevoker {
     }
 
     /**
-     * Returns the status to show for work that runs under the lease, such as "working" or "rolling back". If the lease
-     * was revoked (taken from its holder), the work is shown as already cancelled. The real cancel comes a moment later
-     * on another thread, and the status must not depend on that timing.
+     * Shows the work of a revoked lease as already cancelled. The real cancel comes a moment later on another thread,
+     * and the stage must not depend on that timing.
      */
     private static LocalHold.Stage stageOf(ActivityAwaitedAfterCancel activity, HeldLease held) {
         LocalHold.Stage current = activity.stage();
