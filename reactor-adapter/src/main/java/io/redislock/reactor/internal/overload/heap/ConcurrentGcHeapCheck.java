@@ -8,23 +8,19 @@ import java.util.function.LongPredicate;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Checks whether the heap is nearly full under ZGC and Shenandoah, so that new lock calls can be refused before memory
- * runs out.
+ * Checks whether the heap is nearly full under ZGC and Shenandoah. What their cycles leave overstates the live data,
+ * because it includes everything that was allocated during the cycle.
  *
- * <p>With these collectors, the heap's usage after a GC cycle overstates the live data. That figure includes everything
- * that the application allocated during the cycle. So this class uses other figures:
- * <ul>
- * <li>If the heap has one generation, {@link SingleGenerationLiveHeapEstimator} estimates the live data.
- * <li>If it has two, only the old generation is measured. Live data soon moves there when memory is short, and the old
- *     generation can grow to the whole heap.
- * </ul>
+ * <p>If the heap has one generation, {@link SingleGenerationLiveHeapEstimator} estimates the live data. If it has two,
+ * only the old generation is measured. Live data soon moves there when memory is short, and the old generation can grow
+ * to the whole heap.
  */
 final class ConcurrentGcHeapCheck {
 
     private static final double FULL_HEAP_RATIO = 0.75;
     /**
-     * The share of the heap above which the old generation counts as full. It is higher than {@link #FULL_HEAP_RATIO},
-     * because the old generation's usage includes objects that have died since it was last marked.
+     * This share of the heap is higher than {@link #FULL_HEAP_RATIO}, because the old generation's usage includes
+     * objects that have died since it was last marked.
      */
     private static final double FULL_OLD_GENERATION_RATIO = 0.8;
 
@@ -38,7 +34,7 @@ final class ConcurrentGcHeapCheck {
         this.generational = generational;
     }
 
-    /** Returns a check for this JVM's collector, or {@code null} if that is neither ZGC nor Shenandoah. May block. */
+    /** Returns {@code null} if the collector is neither ZGC nor Shenandoah. May block. */
     static @Nullable ConcurrentGcHeapCheck forCurrentCollector(List<MemoryPoolMXBean> heap) {
         boolean generational = heap.size() > 1;
         return ManagementFactory.getGarbageCollectorMXBeans().stream()
@@ -48,27 +44,17 @@ final class ConcurrentGcHeapCheck {
                 .findFirst().orElse(null);
     }
 
-    /**
-     * Creates a predicate that tests whether the heap is nearly full. Its argument is the number of bytes that
-     * unfinished lock calls occupy.
-     *
-     * <p>Create a new predicate each time that calls begin to pile up. An older predicate could report a full heap
-     * because of a garbage collection that ran long ago.
-     */
+    /** Each backlog needs a new predicate. An older one could report a full heap because of a cycle long ago. */
     LongPredicate newNearlyFullCheck() {
         long heap = Runtime.getRuntime().maxMemory();
         if (generational) {
             long earlier = collector.getCollectionCount();
-            // The JVM reports the old generation's usage as of its last collection, which may have been long ago.
-            // Remember that outdated figure now. The predicate below answers "not full" until the JVM reports a
-            // different figure. Waiting for a higher GC count would not be enough: Shenandoah also counts young
-            // collections, which do not update the figure.
+            // The old generation may have been collected long ago, so wait for a different figure. A higher count would
+            // not be enough: Shenandoah also counts young cycles, which do not update the figure.
             long stale = usedAfterLastCollection();
             return backlog ->
-                    // Under generational Shenandoah, this check can keep reporting a full heap after old data has
-                    // become garbage, because young cycles do not notice that garbage. New lock calls are then refused
-                    // needlessly. The harm is limited, because the library runs this check only while thousands of lock
-                    // calls are unfinished.
+                    // Under generational Shenandoah, this can stay true after old data has become garbage, which young
+                    // cycles do not notice. Calls are then refused needlessly, but only while thousands are pending.
                     collector.getCollectionCount() > earlier && usedAfterLastCollection() != stale
                             && usedAfterLastCollection() > FULL_OLD_GENERATION_RATIO * heap;
         }

@@ -1,13 +1,11 @@
 package io.redislock.reactor.internal.overload.heap;
 
 /**
- * Estimates how many bytes one cycle of a concurrent garbage collector frees, which the JVM does not report. Not
- * thread-safe.
+ * Estimates how many bytes one concurrent cycle frees after the first reading. The JVM does not report that.
  *
- * <p>Freed memory normally shows as a decrease in the heap's usage between two readings. But when the heap is
- * exhausted, new lock calls take up the freed memory at once, and no decrease shows. So this class also estimates what
- * those calls have allocated. It measures the allocation per call until the usage peaks, and assumes the same for later
- * calls.
+ * <p>Freed memory normally shows as a decrease between two readings. But when the heap is exhausted, new calls take up
+ * the freed memory at once. So this class measures the allocation per call until the usage peaks, and assumes the same
+ * for later calls.
  *
  * <p>For example, the usage rises by 10 MB while 1,000 calls pile up. Another 500 calls pile up, which should add 5 MB,
  * but the usage stays the same. The collector must then have freed 5 MB.
@@ -22,13 +20,6 @@ final class GcCycleFreedBytesEstimator {
     private HeapAndBacklogReading last;
     private long totalDecrease;
 
-    /**
-     * Starts the estimate for one garbage collection cycle, with a first reading of the heap's usage. Memory that was
-     * freed before this reading is not counted.
-     *
-     * @param used the heap's current usage in bytes
-     * @param backlog the bytes occupied by the lock calls that are still waiting for their result
-     */
     GcCycleFreedBytesEstimator(long used, long backlog) {
         first = new HeapAndBacklogReading(used, backlog);
         peak = first;

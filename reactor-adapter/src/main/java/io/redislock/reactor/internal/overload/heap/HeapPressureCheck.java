@@ -14,18 +14,17 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Checks whether the heap is nearly full of live data, so that new lock calls can be refused before memory runs out.
- * The check runs only while unfinished calls pile up. {@link ConcurrentGcHeapCheck} handles ZGC and Shenandoah.
+ * Checks whether the heap is nearly full of live data during one backlog.
  *
- * <p>Garbage fills a healthy heap too, so the check reads each memory pool's usage after its last garbage collection.
- * That figure may be hours old. So the check notes the figure when calls begin to pile up, and ignores the pool until a
- * collection changes the figure. In a heap that is really full, such a collection comes soon.
+ * <p>Garbage fills a healthy heap too, so the check reads each memory pool's usage after its last cycle. That figure
+ * may be hours old, so the check ignores a pool until its figure differs from the one at the start of the backlog. In a
+ * heap that is really full, a cycle soon changes it.
  *
  * <p>The heap counts as nearly full in either of two cases:
  * <ul>
  * <li>The pools together use more than 75% of the heap. The rest is needed by the collector, and by the calls that
- *     arrive before the next collection.
- * <li>The old generation is more than 95% full. Every collection is then a full collection.
+ *     arrive before the next cycle.
+ * <li>The old generation is more than 95% full. Every cycle is then a full collection.
  * </ul>
  *
  * <p>Three rules differ under G1:
@@ -34,8 +33,8 @@ import org.jspecify.annotations.Nullable;
  *     heap has run out.
  * <li>The threshold is 85% instead of 75%, because the current usage includes garbage. G1 aims to reclaim that garbage
  *     before the heap is 85% full.
- * <li>When G1 runs out of free regions to copy into, it relabels young regions as old, with all their garbage. The old
- *     generation's usage jumps, although the live data has not grown. So the check ignores a very large jump.
+ * <li>The check ignores a very large jump in that usage. When G1 runs out of free regions to copy into, it relabels
+ *     young regions as old, with all their garbage, although the live data has not grown.
  * </ul>
  */
 public final class HeapPressureCheck {
@@ -47,11 +46,6 @@ public final class HeapPressureCheck {
     private static volatile List<MemoryPoolMXBean> pools = List.of();
     private static volatile @Nullable ConcurrentGcHeapCheck concurrentCollector;
 
-    /**
-     * The first {@code getCollectionUsage()} reading that this check took from each memory pool. That reading may come
-     * from a GC that ran hours ago, so it serves only as a baseline. When a later reading differs from the baseline, a
-     * new GC has run, and the later reading can be trusted.
-     */
     private final Map<MemoryPoolMXBean, Long> usageAtBacklogStart = new HashMap<>();
     private long lastG1OldGenerationUsage = -1;
     private @Nullable LongPredicate concurrentCollectorCheck;
@@ -60,20 +54,16 @@ public final class HeapPressureCheck {
     }
 
     /**
-     * Returns a factory of predicates that test whether the heap is nearly full. A predicate's argument is the number
-     * of bytes that lock calls occupy while they wait for a lock or for Redis. A predicate remembers its earlier
-     * readings of the heap, so create a new one each time that such calls start to pile up.
-     *
-     * <p>For in-memory locks and simulations, the predicates always return false, so that their behavior stays
-     * deterministic.
+     * Each backlog needs a new predicate, whose argument is the backlog's size. For in-memory locks and simulations,
+     * the predicates always return false, so that their behavior stays deterministic.
      */
     public static Supplier<LongPredicate> nearlyFullCheckFactory(TimeSource time) {
         if (time != TimeSource.SYSTEM) {
             return () -> backlog -> false;
         }
         if (pools.isEmpty()) {
-            // Finding the memory pools does I/O, so do it on a thread that may block. Reading their usage later does
-            // not block. Until the pools are found, the heap never counts as full.
+            // Finding the pools does I/O, whereas reading their usage does not block. Until they are found, the heap
+            // never counts as full.
             LibraryThreads.internalBlockingTaskScheduler().schedule(HeapPressureCheck::findMemoryPools);
         }
         return () -> new HeapPressureCheck()::isNearlyFull;
@@ -86,8 +76,7 @@ public final class HeapPressureCheck {
             concurrentCollector = ConcurrentGcHeapCheck.forCurrentCollector(found);
             pools = found;
         } catch (LinkageError | RuntimeException absent) {
-            // Without the java.management module, the heap never counts as full. The number of unfinished lock calls is
-            // still limited, by default in proportion to the maximum heap size.
+            // Without the java.management module, the heap never counts as full, but maxPending still applies.
         }
     }
 
@@ -98,7 +87,7 @@ public final class HeapPressureCheck {
             }
             return concurrentCollectorCheck == null ? arePoolsNearlyFull() : concurrentCollectorCheck.test(backlog);
         } catch (RuntimeException | InternalError unreadable) {
-            // MemoryUsage throws if the JVM reports inconsistent figures. Such a reading does not count as full.
+            // MemoryUsage throws if the JVM reports inconsistent figures.
             return false;
         }
     }
@@ -109,8 +98,6 @@ public final class HeapPressureCheck {
         for (MemoryPoolMXBean pool : pools) {
             MemoryUsage usage = pool.getCollectionUsage();
             if (usage != null && usage.getUsed() == usageAtBacklogStart.merge(pool, usage.getUsed(), (a, b) -> a)) {
-                // Ignore this figure, because it may be hours old. Only a garbage collection updates it, and it has not
-                // changed since the number of unfinished lock calls became high.
                 usage = null;
             }
             if (pool.getName().equals("G1 Old Gen")) {
@@ -124,8 +111,8 @@ public final class HeapPressureCheck {
             }
             if (usage != null) {
                 live += usage.getUsed();
-                // A full old generation means a full heap, whereas Eden and the survivor spaces are often full in a
-                // healthy heap. The old generation is recognized as the only pool that supports a usage threshold.
+                // Eden and the survivor spaces are often full in a healthy heap. The old generation is recognized as
+                // the only pool that supports a usage threshold.
                 if (pool.isUsageThresholdSupported() && usage.getMax() > 0
                         && usage.getUsed() > FULL_OLD_GENERATION_RATIO * usage.getMax()) {
                     return true;

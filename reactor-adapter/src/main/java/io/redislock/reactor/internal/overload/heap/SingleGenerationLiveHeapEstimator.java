@@ -8,24 +8,12 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Estimates the live data in the heap under a concurrent garbage collector with one generation. The library refuses new
- * lock calls when the estimate exceeds 75% of the heap. Each burst of calls gets a new instance. Not thread-safe.
- *
- * <p>The result is the higher of two estimates:
- * <ul>
- * <li>{@link PostGcUsageLiveHeapEstimator} counts the data that has survived a collection. It takes two GC cycles to
- *     count new data, and a burst can exhaust the heap sooner.
- * <li>{@link LiveHeapForecast} predicts how much new data will survive, and so reacts earlier. It works only if the JVM
- *     has the module {@code jdk.management}.
- * </ul>
+ * Estimates the live data under a concurrent collector with one generation, as the higher of two estimates.
+ * {@link PostGcUsageLiveHeapEstimator} takes two cycles to count new data. {@link LiveHeapForecast} reacts earlier, but
+ * works only if the JVM has the module {@code jdk.management}.
  */
 final class SingleGenerationLiveHeapEstimator {
 
-    /**
-     * The details of a completed garbage collection.
-     *
-     * @param usedAtStart the heap's usage when the cycle began
-     */
     private record GcCycle(long number, long usedAtStart, long durationNanos) {
     }
 
@@ -48,12 +36,7 @@ final class SingleGenerationLiveHeapEstimator {
         this.forecast = new LiveHeapForecast(maxHeap, left);
     }
 
-    /**
-     * Measures the heap's usage, and returns an estimate of the live bytes. The result is zero until a GC cycle has
-     * ended since this estimator was created.
-     *
-     * @param backlog the bytes of heap that unfinished lock calls occupy
-     */
+    /** Takes a reading. The result is zero until a cycle has ended since this estimator was created. */
     long estimateLiveBytes(long backlog) {
         long cyclesNow = collector.getCollectionCount();
         long left = pool.getCollectionUsage().getUsed();
@@ -72,11 +55,7 @@ final class SingleGenerationLiveHeapEstimator {
                 forecast.estimateLiveBytes(used, backlog));
     }
 
-    /**
-     * Tells the {@code LiveHeapForecast}, which predicts how much of the heap is live, the results of the GC cycle that
-     * has just ended. This needs a plausible estimate of the bytes that the cycle has freed. Without one, the method
-     * starts a new forecast instead.
-     */
+    /** Starts a new forecast if there is no plausible estimate of the bytes that the cycle has freed. */
     private void updateForecastAfterGcCycle(long left, long backlog) {
         GcCycle cycle = lastGcCycle();
         if (freed != null && cycle != null && cycle.number() == cyclesSeen && hasReadingsDuring(cycle)) {
@@ -89,19 +68,13 @@ final class SingleGenerationLiveHeapEstimator {
         forecast = new LiveHeapForecast(maxHeap, left);
     }
 
-    /**
-     * Returns whether the samples of heap usage can show how much the given GC cycle has freed. The first sample must
-     * predate the middle of the cycle, and the latest sample must be recent.
-     */
     private boolean hasReadingsDuring(GcCycle cycle) {
         long now = System.nanoTime();
-        // Freed memory shows as a drop in heap usage, so one sample must be from before the drop. The collector frees
-        // nothing in the first half of a cycle, while it is marking. So the first sample is early enough if it was
-        // taken before the middle of the cycle.
+        // Freed memory shows as a drop in usage, so one reading must precede the drop. The collector frees nothing in
+        // the first half of a cycle, while it is marking.
         return now - firstReadingNanos > cycle.durationNanos() / 2
-                // Accept a last sample whose age is up to three times the cycle's duration. The application's threads
-                // take the samples, and the collector stalls these threads when memory is short. Long gaps between
-                // samples are then normal.
+                // The application's threads take the readings, and the collector stalls these threads when memory is
+                // short. Long gaps between readings are then normal.
                 && now - lastReadingNanos < 3 * cycle.durationNanos();
     }
 
