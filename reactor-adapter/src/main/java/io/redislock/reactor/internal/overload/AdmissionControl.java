@@ -12,83 +12,48 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Protects this process and Redis from overload, in two steps.
+ * Admits or refuses each call, and passes the commands of admitted calls to their server's {@link InFlightLimiter}.
  *
- * <p>First, this class accepts or refuses each call. An accepted call is <i>pending</i> until it has a result. A call
- * is refused in three cases:
+ * <p>A call is refused in three cases:
  * <ul>
- * <li>Redis is unreachable.</li>
- * <li>The number of pending calls has reached the limit {@code maxPending}.</li>
+ * <li>Redis is unreachable.
+ * <li>The number of pending calls has reached {@code maxPending}.
  * <li>Many calls are pending, and the heap is nearly full. This case applies only with the default {@code maxPending},
- *     which is so high that memory can run out first.</li>
+ *     which is so high that memory can run out first.
  * </ul>
  *
- * <p>In the last two cases, a few extra calls of these kinds are still accepted:
+ * <p>In the last two cases, three small reserves still admit some calls:
  * <ul>
- * <li>calls from work that has already begun, such as code that holds one lock and needs another;</li>
- * <li>queries, such as health checks;</li>
- * <li>calls for keys with few waiters, so that the waiters for one popular key cannot shut out all other keys.</li>
- * </ul>
- *
- * <p>Second, this class passes the commands of accepted calls to the server's {@link InFlightLimiter}. The limiter
- * queues them while the server has too many unanswered commands. If the server keeps answering, a command may stay
- * queued until its caller's maximum wait for the lock has passed. These commands get priority in the queue:
- * <ul>
- * <li>commands of queries, and of work that has already begun;</li>
- * <li>commands for a key that other callers are waiting for too, because a delay would hold up those callers as
- *     well.</li>
+ * <li>{@code RUNNING_WORK} admits calls from work that has already begun, such as work that needs a second lock.
+ * <li>{@code QUERY} admits calls that only read, such as health checks.
+ * <li>{@code OTHER_KEY} admits calls for keys with few waiters, so that one popular key cannot shut out all others.
  * </ul>
  */
 public final class AdmissionControl {
 
     /**
-     * The bytes of heap that are budgeted for one pending call, such as a call that is waiting for its lock. By
-     * default, the number of pending calls is limited to the maximum heap divided by this number.
+     * The default {@code maxPending} is the maximum heap divided by this number.
      *
-     * <p>An ordinary call needs about 1.25 KB, not counting the caller's own objects. A call that waits behind another
-     * for the same key needs about 0.5 KB, and counts as half a call. A call that shares another caller's
-     * {@code singleFlight} computation needs about 1.5 KB, and counts as one and a half.
+     * <p>An ordinary call needs about 1.25 KB, not counting the caller's own objects. A waiter behind another for the
+     * same key needs about 0.5 KB, and counts as half a call. A caller that joins a flight needs about 1.5 KB, and
+     * counts as one and a half.
      */
     private static final int HEAP_BYTES_PER_CALL = 1536;
-    /**
-     * While fewer calls than this are waiting for a lock or a result, a nearly full heap is no reason to refuse new
-     * calls. If {@code pendingLimit / 16} is greater, that number applies instead.
-     */
+    /** The heap is ignored while fewer calls are pending, because refusing calls would then save little memory. */
     private static final int MIN_ADMITTED_CALLS = 4096;
-    /** The heap is checked only once in this many calls, because each check calls into the JVM several times. */
+    /** Each reading calls into the JVM several times. */
     private static final int CALLS_PER_HEAP_READING = 64;
     private static final int MIN_RESERVE_SIZE = 64;
     private static final int MAX_RESERVE_SIZE = 2048;
 
-    /**
-     * The origin of a call, which decides its priority under overload. {@code QUERY} is for calls that only read,
-     * including health checks.
-     */
     public enum CallOrigin {
         NEW_WORK, RUNNING_WORK, QUERY;
 
-        /**
-         * Classifies a call that acquires a lock as running work or new work. Running work gets priority under
-         * overload.
-         *
-         * @param workHasBegun whether the call continues work that has already started, such as a call from inside a
-         *     {@code withLock}
-         */
         public static CallOrigin ofAcquisition(boolean workHasBegun) {
             return workHasBegun ? RUNNING_WORK : NEW_WORK;
         }
     }
 
-    /**
-     * The category under which an unfinished call is counted. An overloaded process refuses most new calls, but three
-     * categories each have a small quota of extra calls:
-     * <ul>
-     * <li>{@code OTHER_KEY}: calls for a key with few waiters, while many calls are waiting for more popular keys.
-     * <li>{@code RUNNING_WORK}: calls from work that has already begun, such as code that holds one lock and needs
-     *     another.
-     * <li>{@code QUERY}: calls that only read, such as health checks.
-     * </ul>
-     */
     public enum PendingCallCategory {
         FIRST_OF_KEY, BEHIND_ANOTHER, FLIGHT_JOINER, UNDELIVERED_RESULT,
         OTHER_KEY, RUNNING_WORK, QUERY
@@ -100,8 +65,7 @@ public final class AdmissionControl {
     private final boolean limitDependsOnHeap;
     private final Supplier<LongPredicate> heapChecks;
     /**
-     * Tests whether the heap is nearly full, given the bytes that pending calls occupy. The test is created when many
-     * calls have piled up, and is reset to {@code null} once few are left. That way, heap readings from one overload do
+     * Created when many calls have piled up, and dropped once few are left, so that the readings from one overload do
      * not affect the next.
      */
     private @Nullable LongPredicate heapNearlyFull;
@@ -109,10 +73,7 @@ public final class AdmissionControl {
     private long pendingCalls;
     private int callsUntilHeapReading;
 
-    /**
-     * @param maxPending how many calls may be pending (accepted but not yet answered) at once, or {@code null} to
-     *     derive that limit from the heap
-     */
+    /** @param maxPending the limit on pending calls, or {@code null} to derive it from the heap */
     public AdmissionControl(LockStore store, @Nullable Integer maxPending, LockListener listener, TimeSource time) {
         this(store, maxPending, listener, HeapPressureCheck.nearlyFullCheckFactory(time));
     }
@@ -126,31 +87,16 @@ public final class AdmissionControl {
         this.pendingLimit = maxPending == null ? Runtime.getRuntime().maxMemory() / HEAP_BYTES_PER_CALL : maxPending;
     }
 
-    /**
-     * Admits a call, and counts it against {@code maxPending}, the limit on unfinished calls. To stop counting the
-     * call, pass the result to {@link #releaseSlot}.
-     *
-     * @param waitersForKey how many calls are already waiting for the key
-     * @throws StoreFailure if the call is refused, because the process is overloaded or Redis is unreachable
-     */
     public PendingCallCategory admit(LockKey key, LockOptions options, CallOrigin origin, int waitersForKey) {
         return admit(key, options, origin, waitersForKey,
                 waitersForKey == 0 ? PendingCallCategory.FIRST_OF_KEY : PendingCallCategory.BEHIND_ANOTHER);
     }
 
     /**
-     * Admits a call, and counts it against {@code maxPending}, the limit on unfinished calls. An overloaded process
-     * refuses new calls, except for a small quota of each of these kinds:
-     * <ul>
-     * <li>read-only calls, such as health checks;
-     * <li>calls that continue a task, for example from code that holds one lock and needs another;
-     * <li>calls for keys with few waiters.
-     * </ul>
+     * Admits a call, and returns the category to pass to {@link #releaseSlot} when the call has finished.
      *
      * @param wanted the category under which to count the call if there is no overload
-     * @return the category under which the call was counted. Pass it to {@link #releaseSlot} when the call has
-     *     finished.
-     * @throws StoreFailure if the call is refused, because of an overload or because Redis is unreachable
+     * @throws StoreFailure if the call is refused
      */
     public PendingCallCategory admit(LockKey key, LockOptions options, CallOrigin origin, int waitersForKey,
             PendingCallCategory wanted) {
@@ -174,10 +120,10 @@ public final class AdmissionControl {
     }
 
     /**
-     * Sends a command at once, or queues it if its server has too many commands in flight. The call that the command
-     * belongs to must already have been accepted by {@code admit}.
+     * Sends or queues the command of a call that has already been admitted.
      *
-     * @param contended whether other calls or processes are waiting for the key too, which gives the command priority
+     * @param contended whether other calls or processes wait for the key too. The command is then urgent, because a
+     *     delay would hold them up as well.
      */
     public void sendWhenAllowed(QueuedCommand command, LockKey key, CallOrigin origin, boolean contended) {
         InFlightLimiter limiter = store instanceof InFlightLimiterProvider servers
@@ -185,20 +131,13 @@ public final class AdmissionControl {
         command.sendOrEnqueue(limiter, contended || origin != CallOrigin.NEW_WORK);
     }
 
-    /**
-     * Returns how many extra calls can be started without crowding out other callers; negative if too many calls are
-     * already unfinished. An operation with many keys uses this to decide how many to acquire in parallel, which saves
-     * round trips.
-     */
+    /** Returns how many keys a call may request in parallel without crowding out other callers; may be negative. */
     public synchronized long spareCapacityForParallelAcquisitions() {
         return Math.min(pendingLimit / 2 - pendingCalls,
                 MAX_RESERVE_SIZE - usedSlots[PendingCallCategory.FIRST_OF_KEY.ordinal()]);
     }
 
-    /**
-     * Counts a finished call towards {@code maxPending}, the limit on waiting calls, while its result waits for a
-     * thread to deliver it. This succeeds even if the limit has already been reached.
-     */
+    /** Counts a finished call while its result waits for a thread to deliver it, even beyond the limit. */
     public synchronized PendingCallCategory countUndeliveredResultAsPending() {
         usedSlots[PendingCallCategory.UNDELIVERED_RESULT.ordinal()]++;
         pendingCalls++;
@@ -222,22 +161,13 @@ public final class AdmissionControl {
         return slot;
     }
 
-    /**
-     * Returns the number of unfinished calls, to compare with {@code maxPending}. The default {@code maxPending} is
-     * derived from the heap's size, so with that default each call is weighted by the memory it needs: 0.5, 1 or 1.5.
-     */
     private long weightedPendingCalls() {
         return pendingCalls + (limitDependsOnHeap ? (usedSlots[PendingCallCategory.FLIGHT_JOINER.ordinal()]
                 - usedSlots[PendingCallCategory.BEHIND_ANOTHER.ordinal()]) / 2 : 0);
     }
 
-    /**
-     * Returns whether a call should be refused because the heap is nearly full. While the heap has room, it is read
-     * only occasionally. Once it is found full, it is read for every call, so that no call is refused on an outdated
-     * reading.
-     */
+    /** A heap that was found full is read for every call, so that no call is refused on an outdated reading. */
     private boolean checkHeapNearlyFull(long load) {
-        // Ignore the heap while few calls are unfinished, because refusing new calls would then save little memory.
         long floor = Math.max(MIN_ADMITTED_CALLS, pendingLimit / 16);
         if (load < floor / 2) {
             heapNearlyFull = null;
@@ -257,9 +187,8 @@ public final class AdmissionControl {
         long behind = usedSlots[PendingCallCategory.BEHIND_ANOTHER.ordinal()]
                 + usedSlots[PendingCallCategory.FLIGHT_JOINER.ordinal()];
         return switch (origin) {
-            // Admit a few extra calls despite the overload, so that the waiters for one busy key cannot shut out all
-            // other keys. The allowance shrinks by one for each call that already waits for the requested key. A call
-            // for a key that has most of the waiters therefore gets no allowance.
+            // The reserve shrinks by one for each waiter of the requested key, so a key that has most of the waiters
+            // gets none of it.
             case NEW_WORK -> slotIfReserveHasRoom(PendingCallCategory.OTHER_KEY,
                     Math.min(MAX_RESERVE_SIZE, (behind + 1) / 2) - waitersForKey);
             case RUNNING_WORK -> slotIfReserveHasRoom(PendingCallCategory.RUNNING_WORK,

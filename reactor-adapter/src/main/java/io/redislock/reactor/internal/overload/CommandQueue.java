@@ -2,10 +2,7 @@ package io.redislock.reactor.internal.overload;
 
 import org.jspecify.annotations.Nullable;
 
-/**
- * A queue of commands in order of arrival. The commands are themselves the nodes of a doubly linked list, so any
- * command can be removed in constant time. Not thread-safe.
- */
+/** A FIFO queue whose nodes are the commands, so that any can be removed in constant time. Not thread-safe. */
 final class CommandQueue {
 
     private @Nullable QueuedCommand first;

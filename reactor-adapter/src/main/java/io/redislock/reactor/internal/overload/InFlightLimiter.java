@@ -11,9 +11,8 @@ import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Limits how many commands that acquire a lock are in flight (sent but unanswered) to one server. Further acquisitions
- * queue in this class, where they can time out or be cancelled without any clean-up in Redis. Renewals and releases
- * bypass the limiter, so the queue does not delay them. Queries are limited like acquisitions.
+ * Limits how many acquisitions and queries are in flight to one server ({@link AdaptiveInFlightLimit}). Further
+ * commands queue here, where they can time out or be cancelled without any clean-up in Redis.
  *
  * <pre>
  *   admitOrEnqueue ---- queued ---- in flight ---- answered or failed: the next command is sent
@@ -21,17 +20,21 @@ import org.jspecify.annotations.Nullable;
  *                         +---- timed out, withdrawn, or too little time left: fails without being sent
  * </pre>
  *
+ * <p>An urgent and an ordinary queue take turns, so that neither starves the other. The urgent one is faster only
+ * because it is usually shorter.
+ *
  * <p>A command is not sent if too little of its timeout is left for a reply. Otherwise a server that pauses often would
  * work only for callers that have already given up.
  *
- * <p>After a long outage, the old queued commands get a lower priority, so that they do not slow down new calls; see
- * {@link #deprioritizeQueuedCommandsAfterOutage}.
+ * <p>After a stall that was longer than their timeout, the commands of the ordinary queue move to the <i>outage
+ * backlog</i>. It gets only spare capacity, because sending it first would keep new calls slow after Redis has
+ * recovered.
  */
 public final class InFlightLimiter {
 
     /**
-     * The time left of a command's timeout is rounded down, in steps of 1/32 of the full timeout. {@link Deadlines}
-     * keeps one timer queue for each distinct duration, and is fast only with few queues.
+     * The time left of a timeout is rounded down, because {@link Deadlines} keeps one timer queue for each distinct
+     * duration, and is fast only with few queues.
      */
     private static final int TIMEOUT_ROUNDING_STEPS = 32;
 
@@ -45,10 +48,7 @@ public final class InFlightLimiter {
     private final ServerStallClock stallClock = new ServerStallClock();
     private boolean stallCheckScheduled;
     private boolean lastWasUrgent;
-    /**
-     * The command whose sending brought the number of commands in flight up to the limit. Its latency shows how fast
-     * the server answers under that load, and is used to adjust the limit.
-     */
+    /** The command that brought the number in flight up to the limit. Its latency adjusts the limit. */
     private @Nullable QueuedCommand commandInLastSlot;
     private int inFlight;
     private boolean sendingQueued;
@@ -58,7 +58,8 @@ public final class InFlightLimiter {
     }
 
     /**
-     * @param maxLimit the highest number of acquisitions in flight that the Redis client has room for
+     * @param maxLimit the most commands in flight that the client has room for, which for Lettuce is a quarter of its
+     *     {@code requestQueueSize}
      * @param replyExecutor runs a task on the thread that reads the server's replies
      */
     public InFlightLimiter(TimeSource time, int maxLimit, Executor replyExecutor) {
@@ -68,10 +69,7 @@ public final class InFlightLimiter {
         this.inFlightLimit = new AdaptiveInFlightLimit(maxLimit, time.nanoTime());
     }
 
-    /**
-     * Creates a limiter for commands that are sent to all of the given servers, as under Redlock. Each store must stand
-     * for a single server.
-     */
+    /** Creates one limiter for commands that go to all the stores, as under Redlock. Each must be a single server. */
     public static InFlightLimiter createForBroadcastCommands(List<LockStore> servers, TimeSource time) {
         LockKey any = LockKey.of("", "any");
         return servers.stream().filter(InFlightLimiterProvider.class::isInstance)
@@ -81,10 +79,7 @@ public final class InFlightLimiter {
                         task -> one.replyExecutor.execute(() -> other.replyExecutor.execute(task))));
     }
 
-    /**
-     * Decides whether the command may be sent to Redis now. If so, counts it against the limit on unanswered commands,
-     * and returns true. Otherwise queues it and returns false.
-     */
+    /** Returns true if the command has got a slot, and the caller must send it. */
     synchronized boolean admitOrEnqueue(QueuedCommand command, boolean urgent) {
         long now = time.nanoTime();
         if (peekAlternatingQueues() == null && inFlight < inFlightLimit.limit()) {
@@ -116,12 +111,8 @@ public final class InFlightLimiter {
     }
 
     /**
-     * Restarts the timer of a queued command unless the command has run out of time, and returns whether it did so. A
-     * queued command runs out of time in either of two cases:
-     * <ul>
-     * <li>The server has been unresponsive for a total of {@code timeoutNanos} since the command was queued.
-     * <li>The command has been queued for {@code maxWaitNanos}.
-     * </ul>
+     * Returns false if the command is no longer queued, or has run out of time: the server has stalled for a total of
+     * {@code timeoutNanos} since the command was queued, or the command has been queued for {@code maxWaitNanos}.
      */
     synchronized boolean tryRescheduleTimeout(QueuedCommand command) {
         long left = Math.min(remainingTimeoutNanos(command),
@@ -151,7 +142,6 @@ public final class InFlightLimiter {
         return Duration.ofNanos(leftNanos < part ? leftNanos : leftNanos - leftNanos % part);
     }
 
-    /** Removes the command from its queue and cancels its timer. Returns false if the command was not queued. */
     synchronized boolean tryRemoveFromQueue(QueuedCommand command) {
         if (command.queue == null) {
             return false;
@@ -166,10 +156,6 @@ public final class InFlightLimiter {
         return urgent ? urgentQueue : ordinaryQueue;
     }
 
-    /**
-     * Returns the first command of the urgent or the ordinary queue, without removing it. The two queues alternate, so
-     * that neither starves the other.
-     */
     private @Nullable QueuedCommand peekAlternatingQueues() {
         QueuedCommand preferred = queueFor(!lastWasUrgent).first();
         return preferred != null ? preferred : queueFor(lastWasUrgent).first();
@@ -184,11 +170,7 @@ public final class InFlightLimiter {
         }
     }
 
-    /**
-     * Frees the slot of a command that is no longer in flight, and sends the queued commands that now fit.
-     *
-     * @param measuresLatency whether the time since the command was sent is a valid sample of the server's latency
-     */
+    /** @param measuresLatency whether the time since the command was sent is a valid sample of the server's latency */
     void releaseSlotAndSendQueued(QueuedCommand command, boolean measuresLatency) {
         synchronized (this) {
             if (!command.inFlight) {
@@ -198,8 +180,7 @@ public final class InFlightLimiter {
             inFlight--;
             long now = time.nanoTime();
             if (measuresLatency) {
-                // The server has replied, so it is no longer stalled. A command that failed before it was written skips
-                // this block, because it says nothing about the server.
+                // A command that failed before it was written skips this block: it says nothing about the server.
                 deprioritizeQueuedCommandsAfterOutage(stallClock.currentStallNanos(), now);
                 stallClock.endCurrentStall(now);
                 inFlightLimit.adjustToReplyLatency(now - command.stateEnteredNanos, command == commandInLastSlot,
@@ -209,14 +190,14 @@ public final class InFlightLimiter {
                 commandInLastSlot = null;
             }
             if (peekNextCommand() == null || sendingQueued) {
-                // Check sendingQueued to avoid deep recursion: a command that fails at once calls this method again
-                // from inside the sending loop below.
+                // sendingQueued avoids deep recursion: a command that fails at once calls this method again from inside
+                // the loop below.
                 return;
             }
             sendingQueued = true;
         }
-        // Queued commands with too little time left are failed instead of being sent. They are failed only after the
-        // other commands have been sent, so that a slow error handler cannot delay the sending.
+        // Commands with too little time left fail only after the others have been sent, so that a slow error handler
+        // cannot delay the sending.
         Steps refusals = new Steps();
         for (Runnable step = dequeueNextSendOrRefusal(refusals); step != null; step =
                 dequeueNextSendOrRefusal(refusals)) {
@@ -225,19 +206,12 @@ public final class InFlightLimiter {
         refusals.run();
     }
 
-    /**
-     * Moves the commands that queued up during a long outage to a low-priority queue, so that they do not delay new
-     * calls. An outage counts as long if it exceeded the command's timeout. Commands in the urgent queue stay there.
-     *
-     * @param silenceNanos how long the server sent no reply
-     */
     private void deprioritizeQueuedCommandsAfterOutage(long silenceNanos, long now) {
         for (QueuedCommand command = ordinaryQueue.first(); command != null && command.timeoutNanos < silenceNanos;
                 command = ordinaryQueue.first()) {
             ordinaryQueue.remove(command);
             outageBacklog.addLast(command);
-            // The command is now in a low-priority queue, where it could wait forever if the load stays high. So limit
-            // its remaining time in the queue to the length of its command timeout.
+            // Allow at most one more timeout, because the backlog could wait forever if the load stays high.
             command.maxWaitNanos = Math.min(command.maxWaitNanos,
                     now - command.stateEnteredNanos + command.timeoutNanos);
         }
@@ -245,9 +219,6 @@ public final class InFlightLimiter {
 
     private @Nullable QueuedCommand peekNextCommand() {
         QueuedCommand first = peekAlternatingQueues();
-        // outageBacklog holds commands that piled up unsent during a long Redis outage. Sending them all first would
-        // keep new calls slow after Redis has recovered. So send them only with spare capacity: no other command is
-        // queued, and less than half of the limit on unanswered commands is in use.
         return first == null && 2 * inFlight < inFlightLimit.limit() ? outageBacklog.first() : first;
     }
 

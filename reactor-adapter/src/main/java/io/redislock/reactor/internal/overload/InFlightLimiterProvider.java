@@ -2,13 +2,8 @@ package io.redislock.reactor.internal.overload;
 
 import io.redislock.internal.protocol.LockKey;
 
-/**
- * Provides the limiters that protect a {@code LockStore}'s Redis servers from overload. A limiter holds acquire
- * commands back while its server has too many unanswered commands. If a store does not implement this interface, its
- * commands are never held back.
- */
+/** A {@code LockStore} whose servers have limiters. The commands of any other store are never queued. */
 public interface InFlightLimiterProvider {
 
-    /** Returns the limiter of the server that has the given key. */
     InFlightLimiter inFlightLimiter(LockKey key);
 }

@@ -9,11 +9,8 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 /**
- * An API call that has one main Redis command and needs no automatic renewal afterwards. Examples are {@code query},
- * which reads a lock's value, and {@code take}, which sets a lock's key with a fixed expiry.
- *
- * <p>This class protects against overload. It refuses the call if the process has too many unfinished calls. It queues
- * the command in the {@link InFlightLimiter} if Redis has too many unanswered commands.
+ * A call that has one main command and needs no renewal afterwards, such as {@code query} or {@code take}. It passes
+ * through {@link AdmissionControl} and the {@link InFlightLimiter}.
  */
 public final class SingleCommandCall<T> extends QueuedCommand {
 
@@ -29,18 +26,12 @@ public final class SingleCommandCall<T> extends QueuedCommand {
     }
 
     /**
-     * Returns a {@code Mono} that performs this API call by sending its Redis command, and emits the result. Two
-     * separate limits apply:
-     * <ul>
-     * <li>If the process has too many unfinished API calls, the {@code Mono} fails at once.
-     * <li>If Redis has too many unanswered commands, the command waits in a queue.
-     * </ul>
+     * Subscribe to the result only once. To abandon the call, use {@link #withdrawIfQueued}; never cancel the
+     * subscription.
      *
-     * <p>Subscribe only once. To abandon the call, use {@link #withdrawIfQueued}; never cancel the subscription.
-     *
-     * @param afterReply appends further steps to the command's {@code Mono}. It also receives the part of the timeout
-     *     that is left when the command is sent. The API call counts as unfinished until these steps end, but its
-     *     command counts as answered as soon as Redis replies.
+     * @param afterReply appends further steps to the command's {@code Mono}, given the part of the timeout that is left
+     *     when the command is sent. The call is pending until these steps end, but its command is in flight only until
+     *     Redis replies.
      */
     public Mono<T> admitAndSend(AdmissionControl admission, LockKey key, AdmissionControl.CallOrigin origin,
             BiFunction<Mono<T>, Duration, Mono<T>> afterReply) {
