@@ -22,19 +22,23 @@ import reactor.util.context.ContextView;
 
 /**
  * Tracks the locks that one subscription to {@link RedisLock#usingWhen} must release.
- * * <p>Operators in the acquisition may discard a lock, so that {@code usingWhen} never receives it: {@code then} does
- * so by design, and {@code timeout} in a race. So {@code usingWhen} puts this tracker into the acquisition's Reactor
+ *
+ * <p>Operators in the acquisition may discard a lock, so that {@code usingWhen} never receives it: {@code then} does so
+ * by design, and {@code timeout} in a race. So {@code usingWhen} puts this tracker into the acquisition's Reactor
  * context, and the engine adds each lock to it before emitting the lock.
- * * <p><b>Late locks.</b> An acquisition with parallel branches can acquire another lock after it has emitted its
- * result. If the work is running, the late lock is released with the others, but its loss does not cancel the work. If
+ *
+ * <p><b>Late locks.</b> An acquisition with parallel branches can acquire another lock after it has emitted its result.
+ * If the work is running, the late lock is released with the others, but its loss does not cancel the work. If
  * {@code usingWhen} has ended, the late lock is released at once.
- * * <p><b>Self-deadlock.</b> The acquisition may acquire a lock, fail in a later step, and retry. The retry then waits
+ *
+ * <p><b>Self-deadlock.</b> The acquisition may acquire a lock, fail in a later step, and retry. The retry then waits
  * for the lock from the first try, which is still held and renewed, times out, and is retried again. Such a loop could
  * keep the key locked forever. The tracker cannot release the lock at once, because a parallel branch may still need
  * it, and may yet end the wait by releasing it. So when the lock first blocks a retry, the tracker logs a warning and
  * starts a grace period of the lock's {@code expiry}. If a retry starts to wait after that period, {@code usingWhen}
  * releases its locks and fails.
- * * <p>This object's monitor guards the tracked locks. No application code runs under it.
+ *
+ * <p>This object's monitor guards the tracked locks. No application code runs under it.
  */
 public final class UsingWhenLocksToRelease {
 
