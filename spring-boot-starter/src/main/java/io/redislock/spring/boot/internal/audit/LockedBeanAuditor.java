@@ -58,7 +58,7 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
      * that point, and the later callbacks receive the unproxied object.
      */
     private final Set<String> earlyExposedBeanNames = ConcurrentHashMap.newKeySet();
-    /** The beans that have passed the audit during startup, by name. They are kept until {@link #started}. */
+    /** The beans that have passed the audit, by name. The check for their locks bean waits until {@link #started}. */
     private final Map<String, AuditedBean> auditedBeans = new ConcurrentHashMap<>();
     private final ConfigurableListableBeanFactory beans;
     private final boolean enabled;

@@ -21,9 +21,9 @@ final class LockedBeanWarnings {
     private final ConfigurableListableBeanFactory beans;
     private final Set<Class<?>> examinedClasses = ConcurrentHashMap.newKeySet();
     private final Map<Method, LockedMethodWarnings> warningsByMethod = new ConcurrentHashMap<>();
-    // These two maps name the beans that have a locked method. If a controller and a declarative HTTP client inherit
-    // the same one, the controller would wait for the lock that its client holds. Any generated JDK proxy counts as
-    // such a client.
+    // These maps name the controller and the declarative HTTP client that have a locked method. If both inherit the
+    // same one, the controller would wait for the lock that its client holds. Any generated JDK proxy counts as such a
+    // client.
     private final Map<Method, String> controllers = new ConcurrentHashMap<>();
     private final Map<Method, String> clients = new ConcurrentHashMap<>();
 

@@ -64,7 +64,7 @@ final class MissingCacheableSyncWarning {
                         + " that misses loads for itself. Add sync = true to its @Cacheable."));
     }
 
-    /** With {@code sync = true} on any other method, Spring would throw at every call. */
+    /** With {@code sync = true} on a method that fails this test, Spring would throw at every call. */
     private static boolean canUseSync(Collection<CacheOperation> operations) {
         return operations.size() == 1 && operations.iterator().next() instanceof CacheableOperation cacheable
                 && cacheable.getCacheNames().size() == 1 && !StringUtils.hasText(cacheable.getUnless());

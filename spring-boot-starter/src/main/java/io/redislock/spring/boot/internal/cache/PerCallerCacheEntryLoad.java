@@ -58,7 +58,8 @@ final class PerCallerCacheEntryLoad<T> {
 
     Mono<T> loadUnderLock(RedisLock lock, Duration expiry) {
         begun = true;
-        // The check can make the loader fail, and other caches may log that failure or pass it to other callers.
+        // The check is limited to Redis caches, because it can make the loader fail. Other caches may log that failure
+        // or pass it to other callers.
         if (RedisCacheWriterAndName.of(entry.cache()).isPresent()) {
             lockDeletionCheck = lock.extend(expiry).onErrorReturn(false)
                     .map(extended -> ExpectedLockDeletionMarker.wasLostThroughDeletion(lock));

@@ -96,7 +96,7 @@ final class SingleFlightCacheCall<T> {
                 : joinFlight(flightNumber + 1, options.waitAtMost(remainingWait), Mono.empty());
     }
 
-    /** Completes empty if the value could be stale, which makes the flight's callers start over. */
+    /** Completes empty if the value could be stale, which makes the flight's other callers start over. */
     private Mono<Outcome<T>> loadUnderLock(RedisLock lock) {
         if (load.hasBegun()) {
             // This caller gave up waiting and began to load without the lock, which has now arrived after all. That

@@ -14,8 +14,8 @@ final class SingleFlightCacheSelector {
 
     private static final AsyncLogger LOG = AsyncLogger.of(ReactiveRedisLocks.class);
     /**
-     * The caches that {@code *} leaves out. JCache may be distributed, but has no asynchronous loads. The classes are
-     * listed by name because their libraries are optional.
+     * The caches that {@code *} leaves out, because local entries need no distributed lock. JCache may be distributed,
+     * but has no asynchronous loads. The classes are listed by name because their libraries are optional.
      */
     private static final Set<String> IN_PROCESS_CACHE_CLASSES = Set.of(
             "org.springframework.cache.caffeine.CaffeineCache",

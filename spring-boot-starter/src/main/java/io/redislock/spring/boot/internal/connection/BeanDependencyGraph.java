@@ -52,8 +52,8 @@ record BeanDependencyGraph(ConfigurableListableBeanFactory beans) {
     }
 
     /**
-     * Returns the given bean and its transitive dependencies, any of which makes Spring stop it. Spring follows only
-     * the dependencies between lifecycle beans when it stops them.
+     * Returns the given bean and its transitive dependencies. Spring stops the bean as soon as it is about to stop any
+     * of them, but follows only the dependencies between lifecycle beans.
      */
     Set<String> findBeansTriggeringStop(String bean) {
         return findReachableBeans(List.of(bean), beans::getDependenciesForBean, this::isLifecycleBean);

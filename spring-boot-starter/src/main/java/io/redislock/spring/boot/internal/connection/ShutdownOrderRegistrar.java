@@ -81,16 +81,17 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         int phase = graph.lifecyclePhase(LocksLifecycle.BEAN_NAME);
         // Within a phase, Spring normally stops beans in the order of their definitions. The dependency on a factory
         // turns "factory, listener, locks" into "locks, factory, listener", and the listener can no longer take locks.
-        // The aim is only to restore its place, so only the beans of that phase that precede the locks are examined.
+        // The aim is only to restore its place, so only the beans that precede the locks in their phase are examined.
         return graph.lifecycleBeansByDescendingPhase().stream().filter(bean -> graph.lifecyclePhase(bean) == phase)
                 .takeWhile(bean -> !isLocksBean(bean))
                 .filter(bean -> isLockCallerUnneededByWork(graph, bean, lockUsers)).toList();
     }
 
     /**
-     * Returns whether a bean takes locks only through other beans, and can be stopped while work is still finishing.
-     * None of its dependents may have its own way to take a lock, because it could then call the stopped bean under
-     * that lock. A dependent that takes locks only through this bean holds none when it calls it.
+     * Returns whether a bean depends, directly or indirectly, on one of the {@code lockUsers} without being one, and
+     * can be stopped while work is still finishing. No dependent may have its own way to take a lock, because it could
+     * then call the stopped bean under that lock. A dependent that takes locks only through this bean holds none when
+     * it calls it.
      *
      * @param lockUsers the locks bean and the beans with {@code @Locked} methods
      */
@@ -105,14 +106,15 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
     }
 
     /**
-     * Makes the locks depend on the HTTP resources, which may move the locks ahead of other beans too.
+     * Makes the locks depend on each {@code ReactorResourceFactory} of their phase, which may move the locks ahead of
+     * other beans too.
      *
      * @return the overtaken beans, which the caller must move ahead of the locks again. The beans that the locks depend
      *     on are left out.
      */
     private List<String> orderLocksBeforeHttpResources(BeanDependencyGraph graph) {
         List<String> overtaken = new ArrayList<>(findBeansStoppedBeforeLocks(graph));
-        // A factory of an earlier phase would stop the locks in that phase, while other beans may still need them.
+        // A factory that stops in an earlier phase would take the locks with it, while other beans may still need them.
         graph.findSingletonNames(ShutdownOrderRegistrar::isReactorResourceFactory).stream()
                 .filter(factory -> graph.lifecyclePhase(factory) == graph.lifecyclePhase(LocksLifecycle.BEAN_NAME))
                 .forEach(factory -> beans.registerDependentBean(factory, LocksLifecycle.BEAN_NAME));
