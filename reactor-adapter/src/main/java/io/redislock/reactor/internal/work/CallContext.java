@@ -56,7 +56,10 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
     /** Lets the acquisition of one key report to its multi-key call, or abort it. Each key has its own instance. */
     public interface MultiKeyCallbacks {
 
-        /** Called when the request has passed any decorators and reached the engine. */
+        /**
+         * Called when the request has passed any decorators and reached the engine, which will call
+         * {@link #onWaitStarted} if the key is busy.
+         */
         void attachEngine(EngineClockAndStatus engine);
 
         /** Called when the key is busy, and its acquisition starts to wait or gives up. */

@@ -28,7 +28,7 @@ public record GuardedWorkOperator<L, T>(Mono<L> acquisition, Function<L, LockPro
         }.applyAssemblyHooks();
     }
 
-    /** Emits the work's value after the release, or a {@code LockLostException} if the lock was lost before then. */
+    /** Emits the work's value after the release, or fails with a {@code LockLostException} if the lock was lost. */
     public Mono<T> toMono() {
         return new AssemblyHookApplyingMono<T>() {
             @Override

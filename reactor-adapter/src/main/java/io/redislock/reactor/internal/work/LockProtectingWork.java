@@ -7,8 +7,9 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
 /**
- * The lock, or group of locks, under which work runs. {@link WorkScope} and {@link WorkSubscriber} use it instead of
- * {@code RedisLock} to avoid a dependency cycle. Methods without a comment mean the same as in {@code RedisLock}.
+ * The lock, or group of locks, under which work runs, also called the work's <i>guard</i>. {@link WorkScope} and
+ * {@link WorkSubscriber} use it instead of {@code RedisLock} to avoid a dependency cycle. Methods without a comment
+ * mean the same as in {@code RedisLock}.
  */
 public interface LockProtectingWork {
 

@@ -34,8 +34,8 @@ final class QueuedLockHolderTask implements Disposable {
     private static final int MAX_CHECKS_WHILE_STUCK = 2;
     private static final int MAX_CHECKS_WHILE_MOVING = 10;
     /**
-     * Most tasks start before their first check. Sharing lets one wake-up serve many timers, so that each task need not
-     * wake the timer thread.
+     * Most tasks start before their first check, and cancel their timer. All tasks on the system clock share these
+     * deadlines, so that one wake-up of the timer thread serves many of them.
      */
     private static final Deadlines SYSTEM_TIME_DEADLINES = new Deadlines(TimeSource.SYSTEM);
 
