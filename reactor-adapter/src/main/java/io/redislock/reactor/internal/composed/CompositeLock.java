@@ -43,8 +43,9 @@ final class CompositeLock implements RedisLock, WorkContext {
      */
     static Mono<Boolean> runOnAllParts(List<RedisLock> parts, Function<RedisLock, Mono<Boolean>> command) {
         List<Mono<Boolean>> commands = parts.stream().map(command).toList();
-        // Go from the last part to the first, without waiting for replies. A competing caller waits for the first key.
-        // If that key were released first, the caller could wake up and find the other keys still locked.
+        // Go from the last part to the first, without waiting for replies. The order matters for a release: a competing
+        // caller acquires from first to last, so it waits for the first key. If that key were released first, the
+        // caller could wake up and find the other keys still locked.
         return Mono.defer(() -> Flux.range(1, commands.size())
                 .flatMap(fromEnd -> commands.get(commands.size() - fromEnd).materialize(), Integer.MAX_VALUE, 1)
                 .collectList()

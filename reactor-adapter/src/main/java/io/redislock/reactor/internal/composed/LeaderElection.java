@@ -145,7 +145,7 @@ public final class LeaderElection {
                     : error;
         }
 
-        /** Returns false for other failures, such as an invalid argument or an error of the work itself. */
+        /** Returns false for an invalid argument, or an error of the work itself. */
         public boolean isElectionOrLeaseLost(Throwable failure) {
             RedisLock wonLock = leaderLock;
             if (wonLock == null) {

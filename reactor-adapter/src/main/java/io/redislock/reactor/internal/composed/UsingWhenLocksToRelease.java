@@ -195,7 +195,7 @@ public final class UsingWhenLocksToRelease {
         return List.copyOf(trackedLocks);
     }
 
-    /** Adds the locks that are still held to the scope too, where nested calls can find them. */
+    /** Adds the unreleased locks both to the guard and to the scope, where nested calls can find them. */
     synchronized UsingWhenLockLossGuard createGuard(RedisLock emitted, WorkScope work) {
         List<RedisLock> others = new ArrayList<>();
         boolean finishOnCancel = false;

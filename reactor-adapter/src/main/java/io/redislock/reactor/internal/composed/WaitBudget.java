@@ -14,7 +14,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class WaitBudget {
 
-    /** A conflict over a key takes this call's attempt, the other caller's release and a retry. One is to spare. */
+    /** A conflict takes this call's attempt, the other caller's release and a retry. The fourth is a margin. */
     private static final int ROUND_TRIPS_PER_CONFLICT = 4;
     /** A floor for the estimate of a step, which can be far too low if the previous step was for a single key. */
     private static final long MIN_STEP_NANOS = Duration.ofMillis(10).toNanos();

@@ -6,7 +6,7 @@ import io.redislock.internal.lease.WorkErrorMarker;
 import java.util.concurrent.CancellationException;
 
 /**
- * Gives each caller of a flight its own copy of a {@code LockLostException} or {@code LockUnavailableException}.
+ * Copies a {@code LockLostException} or {@code LockUnavailableException} for each caller of a flight but the first.
  * Reactor adds traceback details to an exception in every pipeline that it passes through, so with a shared exception,
  * each caller would log the details of all the callers' pipelines.
  */
@@ -20,7 +20,7 @@ public final class FlightErrorCopier {
             // Given this exception, the caller's coroutine or future would conclude that it had been cancelled itself.
             return new IllegalStateException("The computation that this call waited for was cancelled", failure);
         }
-        // If this exception came from the work, it is not copied, because the copy would lack the mark that keeps
+        // A LockUnavailableException from the work is not copied, because the copy would lack the mark that keeps
         // fallbacks from repeating that work.
         if (failure instanceof LockUnavailableException unavailable && !WorkErrorMarker.isFromWork(unavailable)) {
             return new LockUnavailableException(unavailable.key(), String.valueOf(unavailable.getMessage()),

@@ -43,7 +43,7 @@ public final class SingleFlightRegistry {
     <T> Mono<T> lookUpOrJoinFlight(ValueLookupAndComputation<T> loader,
             ValueLookupAndComputation.LockRunner<T> lockRunner, LockKey key) {
         return signals.publishOnScheduler(key, Mono.deferContextual(context -> {
-            // Ask before the lookup, which may switch threads. For blocking work, the answer is in a thread-local.
+            // Find the enclosing work before the lookup can switch threads: a blocking function's is in a thread-local.
             WorkScope enclosing = CallContext.of(context).enclosingRunningScope();
             boolean nested = CallContext.of(context).isInsideRunningWork();
             return loader.lookUpOrElse(Mono.defer(() -> isKeyHeldByEnclosingWork(enclosing, key)

@@ -4,8 +4,7 @@
  * {@code SingleFlightExecution} first, which is one flight.
  *
  * <p>A caller first runs its own lookup, for example in a cache. After a miss, it becomes a {@code FlightCaller}, and
- * joins or starts its key's flight in the {@code SingleFlightRegistry}. A caller is <i>nested</i> if it calls from work
- * that is running under a lock.
+ * joins or starts its key's flight in the {@code SingleFlightRegistry}.
  */
 @NullMarked
 package io.redislock.reactor.internal.flight;

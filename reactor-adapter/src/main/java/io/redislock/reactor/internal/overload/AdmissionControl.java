@@ -41,7 +41,7 @@ public final class AdmissionControl {
     private static final int HEAP_BYTES_PER_CALL = 1536;
     /** The heap is ignored while fewer calls are pending, because refusing calls would then save little memory. */
     private static final int MIN_ADMITTED_CALLS = 4096;
-    /** Each reading calls into the JVM several times. */
+    /** The heap is not read for every call, because each reading calls into the JVM several times. */
     private static final int CALLS_PER_HEAP_READING = 64;
     private static final int MIN_RESERVE_SIZE = 64;
     private static final int MAX_RESERVE_SIZE = 2048;
