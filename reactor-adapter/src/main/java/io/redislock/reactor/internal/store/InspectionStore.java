@@ -7,8 +7,7 @@ import reactor.core.publisher.Mono;
 
 /**
  * The commands that show who holds a lock. Locking does not depend on them. They fail in the same way as the commands
- * of {@link LockStore}. A <i>holder note</i> is a text in a separate key that says which application instance holds a
- * lease and since when.
+ * of {@link LockStore}.
  */
 public interface InspectionStore {
 

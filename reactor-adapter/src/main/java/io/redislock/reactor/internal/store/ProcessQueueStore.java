@@ -7,9 +7,9 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
 /**
- * The commands for the short-lived keys that make up a lock's queue. A <em>node</em> is the key that stands for one
- * process in it. The queue affects only the order of waiters, never the safety of a lock. Each {@code Mono} fails in
- * the same way as those of {@link LockStore}, and has {@link #KEY_LIFETIME} as its timeout.
+ * The commands for the short-lived keys that make up a lock's queue. The queue affects only the order of waiters,
+ * never the safety of a lock. Each {@code Mono} fails in the same way as those of {@link LockStore}, and has
+ * {@link #KEY_LIFETIME} as its timeout.
  */
 public interface ProcessQueueStore {
 

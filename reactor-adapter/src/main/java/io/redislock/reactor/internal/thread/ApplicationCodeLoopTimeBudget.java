@@ -52,8 +52,8 @@ public final class ApplicationCodeLoopTimeBudget {
     }
 
     /**
-     * Returns false without running the code if this thread is an event loop whose budget is used up. The code of a
-     * nested call always runs, and its time counts as part of the outer code's.
+     * Returns false without running the code if this thread is an event loop whose budget is used up. If the code
+     * calls this method again, the inner code always runs, and its time counts as part of the outer code's.
      */
     static boolean tryRunWithinBudget(String key, Runnable code) {
         ApplicationCodeLoopTimeBudget budget = CURRENT.get();

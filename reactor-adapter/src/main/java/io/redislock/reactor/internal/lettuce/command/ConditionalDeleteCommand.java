@@ -92,7 +92,7 @@ public enum ConditionalDeleteCommand implements ProtocolKeyword {
         }
     }
 
-    /** Infers from that GET what the delete found: an absent key (0) or another owner (-1). */
+    /** Infers from the follow-up GET what the delete found: an absent key (0) or another owner (-1). */
     private static final class AbsentOrOtherOwnerOutput extends CommandOutput<String, String, Long> {
 
         private final String releasedOwner;

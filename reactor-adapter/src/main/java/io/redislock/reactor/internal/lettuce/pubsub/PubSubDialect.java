@@ -19,7 +19,7 @@ import reactor.core.publisher.Mono;
 enum PubSubDialect {
 
     CLASSIC("PUBLISH", "+publish +subscribe +unsubscribe"),
-    /** A Cluster has this since Redis 7. Its messages stay within the shard. */
+    /** A Cluster has sharded Pub/Sub since Redis 7. Its messages stay within the shard. */
     SHARDED("SPUBLISH", "+spublish +ssubscribe +sunsubscribe");
 
     private static final String CHANNEL_PREFIX = "redislock:";

@@ -1,7 +1,7 @@
 /**
  * Wakes waiters by Pub/Sub on a server where tracking is unavailable. No lease depends on a message: a lost message
  * only delays a waiter. Read {@link PubSubFallbackWaiterNotifier} first, which reports changes to the same
- * {@code KeyWatcher} as {@code Tracking} would. The <i>main connection</i> is the one that carries the lock commands.
+ * {@code KeyWatcher} as {@code Tracking} would.
  *
  * <ul>
  * <li>Releases, extensions and departures from the queue publish from inside their script ({@code PublishingScript}).

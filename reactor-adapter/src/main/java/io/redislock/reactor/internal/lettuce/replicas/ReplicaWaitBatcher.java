@@ -127,7 +127,8 @@ final class ReplicaWaitBatcher {
         Mono<Void> marked = Mono.defer(() -> marker.writeInSession(session))
                 .onErrorMap(RedisCommandExecutionException.class, error -> mapMarkerError(error, redirected));
         Mono.defer(this::getOrOpenConnection)
-                // The server may have become a replica, which a write on the main connection reveals by READONLY.
+                // Connecting may have failed because the server has become a replica. Writing the marker on the main
+                // connection reveals that, by READONLY.
                 .onErrorResume(failure -> isAnyWaiting(batch), failure -> marked.then(Mono.error(failure)))
                 .flatMap(waitConnection ->
                         marked.then(waitConnection.deleteMarkerAndAwaitReplicas(marker, FIRST_WAIT_TIMEOUT))

@@ -75,7 +75,7 @@ final class ReplicationInfoParser {
                 .findFirst();
     }
 
-    /** A Cluster node can have them since Redis 8.4. Only the full INFO shows this. */
+    /** Since Redis 8.4, a Cluster migrates slots over replication connections. Only the full INFO shows this. */
     private static boolean canHaveMigrationLinks(String info) {
         return info.contains("\ncluster_enabled:1") && info.contains("\nmem_cluster_slot_migration_output_buffer:");
     }

@@ -2,9 +2,8 @@
  * Waits until replicas have a write. This package knows nothing of the kinds of locks. Read
  * {@link ReplicaAcknowledgmentAwaiter} first.
  *
- * <p>{@code WAIT} blocks its connection, so it is never sent on the <i>main connection</i>, which carries the lock
- * commands. But {@code WAIT} covers only the writes of its own connection. A temporary key, the <i>marker</i>, links
- * the two:
+ * <p>{@code WAIT} blocks its connection, so it is never sent on the main connection. But {@code WAIT} covers only the
+ * writes of its own connection. A temporary key, the <i>marker</i>, links the two:
  * <pre>
  *   main connection   lock writes, SET marker
  *   WAIT connection                            DEL marker, WAIT
