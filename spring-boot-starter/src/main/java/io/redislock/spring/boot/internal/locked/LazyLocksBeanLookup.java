@@ -16,8 +16,8 @@ import reactor.core.scheduler.Schedulers;
  * <p>Injecting the bean earlier could cause a dependency cycle: it depends on the {@code LockListener} beans, and a
  * listener may depend on a bean with {@code @Locked} methods. So a call during startup may have to create the bean,
  * which blocks to connect to Redis, and possibly to acquire Spring's singleton lock. The startup thread does so
- * directly, because it may block, and may already hold that lock. Any other thread may be an event loop, so its call
- * waits for a lookup on {@code boundedElastic()}. After startup, the bean exists, and every thread looks it up
+ * directly, because it is allowed to block, and may already hold that lock. Any other thread may be an event loop, so
+ * its call waits for a lookup on {@code boundedElastic()}. After startup, the bean exists, and every thread looks it up
  * directly.
  *
  * <p>The wait has a time limit, because it can deadlock. With {@code spring.locking.strict}, the lookup needs the

@@ -11,9 +11,9 @@ import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostP
 import org.springframework.core.Ordered;
 
 /**
- * Installs {@link LockedAdviceChainFactory} in every proxy that has locks or transactions, unless it is frozen. An
- * ordinary advisor could not reliably surround the transaction advice: the application chooses the order of that
- * advice, and Spring Data builds its repository proxies itself.
+ * Installs {@link LockedAdviceChainFactory} in every proxy that has locks or transactions, unless it is frozen. That
+ * factory wraps the transaction advice, which an ordinary advisor could not reliably surround: the application chooses
+ * the order of that advice, and Spring Data builds its repository proxies itself.
  */
 public record LockedAdviceChainFactoryInstaller(int order)
         implements SmartInstantiationAwareBeanPostProcessor, Ordered {

@@ -29,8 +29,8 @@ import reactor.core.publisher.Mono;
 
 /**
  * An invocation of a {@link Locked} Kotlin method that suspends, returns a {@code Flow}, or both. The class is loaded
- * only for such methods. It locks with the Reactor API rather than the coroutine API, because the advice between the
- * lock and the method works with publishers.
+ * only for such methods, so other applications do not need Kotlin. It locks with the Reactor API rather than the
+ * coroutine API, because the advice between the lock and the method works with publishers.
  */
 record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutineRun.LockWrapper lockWrapper) {
 
@@ -51,7 +51,8 @@ record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutin
 
     /**
      * The function runs in the context of the coroutine that called it, even if another coroutine collects the flow.
-     * This class cannot see the collector, because Spring's proxy converts the returned publisher to that flow.
+     * This class cannot see the collector, because Spring's proxy converts the returned publisher to the flow that the
+     * application collects.
      */
     Publisher<Object> invokeSuspendingFlowFunction() {
         return Flux.defer(() -> {

@@ -20,8 +20,8 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
 /**
- * Puts the two wrappers of {@link GuardedTransaction} around Spring's transaction interceptor. This class can be loaded
- * without spring-tx.
+ * Puts the outer wrapper of {@link GuardedTransaction} around Spring's transaction interceptor, and the inner one
+ * around the body. This class can be loaded without spring-tx.
  */
 public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runnable onBlockingTransaction)
         implements MethodInterceptor {
