@@ -157,8 +157,8 @@ final class ClientSwitchingConnections implements Connections {
 
     private Mono<?> pollForClientThenReconnect(CurrentClientRoute waiting) {
         return sourceClient.doOnError(cause -> rememberLastConnectFailure(waiting, cause))
-                // A stopped factory is asked again sooner than after another failure, such as a bean that cannot be
-                // created.
+                // The pause is short if the connection factory is merely stopped, and longer after any other failure,
+                // such as a bean that cannot be created.
                 .retryWhen(Retry.from(failures -> failures.concatMap(failed ->
                         TimeSource.SYSTEM.delay(failed.failure() instanceof ConnectFailures.NoClientException
                                 ? RETRY_DELAY : GRACE_PERIOD))))

@@ -17,8 +17,8 @@ import java.util.Set;
 import reactor.core.publisher.Mono;
 
 /**
- * Reads locks for {@code inspect}, and reads and writes holder notes: separate keys that say which instance holds a
- * lock, and since when. It uses only commands that locks need anyway, each on a single key.
+ * Reads locks for {@code inspect}, and reads and writes holder notes. It uses only commands that locks need anyway,
+ * each on a single key.
  *
  * <p>Reading an absent key leaks memory in Redis, because tracking remembers each key that was read until its next
  * write. The scripts for owners and notes therefore write to a key that is absent.

@@ -30,8 +30,8 @@ import reactor.core.publisher.Mono;
 /**
  * Connects to the nodes of a Cluster and reads their views of the topology.
  *
- * <p>Lettuce's own topology refresh waits for a reply from every node, so a single frozen node would delay its result
- * for the whole timeout of the {@code RedisURI}.
+ * <p>Lettuce's own topology refresh is not used, because it waits for a reply from every node. A single frozen node
+ * would delay its result for the whole timeout of the {@code RedisURI}.
  */
 final class ClusterTopologyReader {
 

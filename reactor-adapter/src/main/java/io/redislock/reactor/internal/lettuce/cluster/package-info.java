@@ -4,8 +4,7 @@
  *
  * <p>A <i>view</i> ({@link TopologyView}) is one node's reply to CLUSTER NODES. In a <i>refresh</i>,
  * {@link TopologyRefresher} updates the {@link SlotMap} from the views that {@link ClusterTopologyReader} fetches from
- * a few nodes. Lettuce's own refresh is not used, because it waits for frozen nodes.
- * {@link RepointedAddressReconnector} notices when a known address has come to lead to another node.
+ * a few nodes. {@link RepointedAddressReconnector} notices when a known address has come to lead to another node.
  */
 @NullMarked
 package io.redislock.reactor.internal.lettuce.cluster;

@@ -49,8 +49,8 @@ final class AdaptiveConnectTimeout {
     }
 
     /**
-     * The lower of two estimates is used, because a distant server raises both, while a brief pause of the server
-     * raises only one.
+     * The lower of two estimates of the time to connect is used, because a distant server raises both, while a brief
+     * pause of the server raises only one.
      */
     void adaptToLatency(Duration handshake, Duration roundTrip) {
         Duration needed = Collections.min(List.of(handshake, roundTrip.multipliedBy(HANDSHAKE_ROUND_TRIPS)));

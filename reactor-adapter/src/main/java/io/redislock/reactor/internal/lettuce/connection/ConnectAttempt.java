@@ -118,9 +118,9 @@ public final class ConnectAttempt<T> {
             failUnlessSettled(new RedisConnectionException("Lettuce has neither connected nor failed within "
                     + timeout));
         } else if (EventLoopWatchdog.isAnyLoopBlocked() && extraRounds++ < MAX_EXTRA_ROUNDS) {
-            // Connecting through Sentinel takes two loops: one for the Sentinel, then one for the primary. If there are
-            // only two, a single retry would give the primary the same loop every time. The steps of two retries
-            // interleave, so their connections to the primary can get different loops.
+            // Connecting through Sentinel takes two loops: one for the Sentinel, then one for the primary. If the
+            // client has only two, a single retry would give the primary the same loop every time. The steps of two
+            // retries interleave, so their connections to the primary can get different loops.
             scheduleConnectCall();
             scheduleConnectCall();
         }
@@ -161,7 +161,7 @@ public final class ConnectAttempt<T> {
     }
 
     private void emitOrCloseIfLate(T result) {
-        // Threads that are opening extra connections are not interrupted. They would stop waiting for their
+        // Threads that are opening extra connections must not be interrupted, or they would stop waiting for those
         // connections, which would then never be closed.
         if (trySettle(false)) {
             sink.success(result);

@@ -42,8 +42,8 @@ final class SentinelFailoverDisconnectPolicy {
     /** The epoch above which a report means a failover, at first that of the first connection; negative if unknown. */
     private long epoch;
     /**
-     * A failover is presumed to have replaced this server. The address is saved in advance, because the connection may
-     * be down when a Sentinel reports the failover.
+     * When a Sentinel reports a failover, this server is presumed to be the old primary. The address is saved in
+     * advance, because the connection may be down by then.
      */
     private @Nullable SocketAddress lastUsedAddress;
     private @Nullable SocketAddress avoidedAddress;

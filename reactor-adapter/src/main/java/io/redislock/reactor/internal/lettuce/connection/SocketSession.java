@@ -36,8 +36,8 @@ public final class SocketSession implements Answer.Origin {
 
     private enum AcquireMode {
         /**
-         * The script is used until it has worked once. A release may need a script, so without that proof, the process
-         * could acquire a lock that it cannot release.
+         * The script is used until it has worked once, which proves that the server runs scripts. A release may need
+         * one, so without that proof, the process could acquire a lock that it cannot release.
          */
         SCRIPT_UNTIL_VERIFIED,
         PLAIN_COMMANDS,

@@ -95,8 +95,8 @@ final class StuckConnectionReconnector {
 
     private void reconnectIfServerSilent() {
         boolean silent = !replyReadSinceCheck;
-        // Clear checkScheduled first. Otherwise a command that is sent between the two steps would be missed here, and
-        // would not schedule a check of its own either.
+        // Clear checkScheduled before looking for unanswered commands. Otherwise a command that is sent in between
+        // would be missed here, and would not schedule a check of its own either.
         checkScheduled.set(false);
         if (awaitsReplies.getAsBoolean()) {
             if (silent) {
