@@ -22,8 +22,8 @@ public record SharingMode(Kind kind, int maxHolders) {
     public static final String VALUE_PREFIX = "redislock:shared:";
 
     /**
-     * The owner value of the mark that a waiting writer adds to the key's read leases to bar new readers. It is padded
-     * to the length of a real owner value, because the entries of that list have a fixed width.
+     * The owner value of the writer's mark. It is padded to the length of a real owner value, because the entries in a
+     * shared key's list of leases have a fixed width.
      */
     public static final String WAITING_WRITER_OWNER = "a-writer-waits------------------";
 

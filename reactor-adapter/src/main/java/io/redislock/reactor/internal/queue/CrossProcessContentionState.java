@@ -25,7 +25,8 @@ public final class CrossProcessContentionState {
 
     /**
      * This process may forget its rivals once it has not used the key for this long, or has seen no sign of them for
-     * this long. The constant is also the interval between probes for a process that takes the lock in a loop.
+     * this long. The constant is also the interval between probes for a process that takes the lock in a loop, unless
+     * its callers keep the key in use without a break.
      */
     public static final long RETENTION_NANOS = ProcessQueueStore.RENEWAL_PERIOD.toNanos() / 4;
     private static final long TIME_SLICE_NANOS = Duration.ofMillis(20).toNanos();

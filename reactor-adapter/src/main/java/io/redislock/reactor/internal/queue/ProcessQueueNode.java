@@ -31,8 +31,8 @@ public final class ProcessQueueNode {
     private static final String WAITING = ProcessQueueStore.WAITING;
     private static final String PASSED = "passed";
     /**
-     * The predecessor's key is polled, because Redis reports expiries late. At 1.25 s, the second poll comes just after
-     * a dead process's key has expired, which takes 2.4 s.
+     * The predecessor's key is polled, because Redis reports expiries late. With this interval of 1.25 s, the second
+     * poll comes just after a dead process's key has expired, which is 2.4 s after its last renewal.
      */
     private static final Duration REREAD_DELAY = ProcessQueueStore.RENEWAL_PERIOD.multipliedBy(5).dividedBy(4);
     /**

@@ -1,8 +1,8 @@
 /**
  * The queue, kept in Redis, in which processes wait for a contended key. The queue decides which process sends the next
- * attempt; the lock's key alone decides which process holds the lock. A <i>node</i> is one process's place in a queue,
- * and its <i>rivals</i> are the other processes that want the key. Read {@link ProcessQueueNode} first, which
- * implements the protocol. {@link CrossProcessContentionState} decides when a process must join, and
+ * attempt; the lock's key alone decides which process holds the lock. A process's <i>rivals</i> are the other
+ * processes that want the key. Read {@link ProcessQueueNode} first, which implements the protocol.
+ * {@link CrossProcessContentionState} decides when a process must join, and
  * {@link CrossProcessQueueManager} creates both for each key. These classes know nothing of the callers within a
  * process, for which {@code CrossProcessFairness} in the package {@code waiting} uses them. Comments cite the rules of
  * waiting in {@code docs/architecture.md} by number.

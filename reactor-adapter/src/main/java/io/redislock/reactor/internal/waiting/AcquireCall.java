@@ -186,7 +186,7 @@ abstract class AcquireCall {
         environment.signals().runOffTimerThread(bindToCallerTrace(() -> {
             flushBusyReports();
             listener().acquired(options.name(), key.name(), timeWaited(), attempts);
-            // Once begin() has run, the listeners may hear of a loss, so they must have heard of the acquisition.
+            // Once begin() has run, the listeners may hear of a loss, so they are told of the acquisition first.
             lease.begin(subscriberContext());
             releaseSlotAndReportWaitEnded();
             subscriber().onNext(lease);

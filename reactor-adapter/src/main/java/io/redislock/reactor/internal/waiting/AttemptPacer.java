@@ -137,7 +137,8 @@ final class AttemptPacer {
 
     /**
      * Limits how soon a change of the key may trigger another attempt (rule 4). When its tracking table overflows,
-     * Redis reports changes that did not happen, which could cause a flood of attempts.
+     * Redis reports changes that did not happen, which could cause a flood of attempts. The gap between attempts can
+     * grow to half of the waiter's initial retry delay, or to one second if that is less.
      */
     private static final class KeyChangeBackoff {
 

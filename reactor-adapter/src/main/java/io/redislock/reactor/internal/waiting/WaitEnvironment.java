@@ -18,8 +18,8 @@ record WaitEnvironment(LockStore store, TimeSource clock, long originNanos, Shut
         PerSubjectThrottle dataKeyWarningLimit) {
 
     /**
-     * Limits the warning that a busy key may hold application data to three keys a day, because one naming mistake can
-     * cause any number of such collisions.
+     * A busy key without an expiry may hold application data. The warning about that is limited to three keys a day,
+     * because one naming mistake can cause any number of such collisions.
      */
     WaitEnvironment(LockStore store, TimeSource clock, long originNanos, ShutdownPhaseTracker shutdown,
             AdmissionControl admission, CallbackThreadChooser signals, CrossProcessQueueManager queues) {

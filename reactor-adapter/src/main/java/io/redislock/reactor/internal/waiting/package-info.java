@@ -35,8 +35,8 @@
  * The last two are part of the protocol that this release has in common with earlier releases.
  *
  * <p><b>Readers and permits.</b> On a shared key, one attempt acquires leases for up to 64 waiters
- * ({@link WaitQueue#servedWith}). Readers that overlap might never free the key, so a writer that waits for them adds a
- * <i>mark</i> to the key, which bars new readers.
+ * ({@link WaitQueue#servedWith}). Readers that overlap might never free the key, which is why a writer that waits for
+ * them sets the writer's mark.
  */
 @NullMarked
 package io.redislock.reactor.internal.waiting;
