@@ -37,7 +37,7 @@ import reactor.core.publisher.Mono;
 final class FailoverReleaseReplay {
 
     private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(2);
-    /** A sweep only frees memory, because a pass skips obsolete releases anyway. */
+    /** A sweep removes the obsolete releases. That only frees memory, because a pass skips them anyway. */
     private static final Duration SWEEP_INTERVAL = Duration.ofSeconds(5);
 
     private final LockStore store;

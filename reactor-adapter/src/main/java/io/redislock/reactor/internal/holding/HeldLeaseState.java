@@ -25,7 +25,7 @@ import reactor.util.context.ContextView;
  */
 public abstract class HeldLeaseState {
 
-    /** Revocation has no constant of its own, because a new one would break applications' exhaustive switches. */
+    /** {@link LockLoss} has no constant for this, because a new one would break applications' exhaustive switches. */
     static final LockLoss REVOKED = LockLoss.MAX_HOLD_REACHED;
 
     private final TimeSource clock;

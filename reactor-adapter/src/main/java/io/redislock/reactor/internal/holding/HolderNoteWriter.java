@@ -11,8 +11,7 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
 /**
- * Writes {@link HolderNote}s. A note is a separate Redis key, {@code <key>:redislock-holder-<hash of the owner value>},
- * that tells an operator which instance holds a lock, and since when.
+ * Writes each {@link HolderNote} to the key {@code <key>:redislock-holder-<hash of the owner value>}.
  *
  * <p>A release deletes the note. If the lock's key outlives the release, as with {@code holdAtLeast}, the note expires
  * together with the key instead.

@@ -219,9 +219,9 @@ final class RecentReleasesForReplay {
     synchronized void onReleasesChecked(KeyBatchToCheck round, List<Entry> releases, boolean onPrimary) {
         long endOfWindow = clock.nanoTime() + RETENTION_NANOS;
         for (Entry release : releases) {
-            // The primary no longer has the lock, but a failover may be about to replace it. So keep the release a
-            // while longer for the next pass. Only ever shorten that time, or frequent reconnects would repeat the
-            // check forever.
+            // The primary no longer has the lock, so the release need not be kept until the key's expiry. But a
+            // failover may be about to replace that primary, so keep it a while for the next pass. Only ever shorten
+            // that time, or frequent reconnects would repeat the check forever.
             if (onPrimary && endOfWindow - release.obsoleteAtNanos < 0) {
                 release.obsoleteAtNanos = endOfWindow;
             }

@@ -41,7 +41,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     private final Holder firstHolder = new Holder();
     /**
      * The set is {@code null} until the first reentrant call, because most leases have none. A holder is removed when
-     * it ends, unless it was revoked: the release must then find out whether its work has stopped.
+     * it ends, unless it was revoked: the release must then find out whether its work has stopped, or the next holder
+     * of the key could run alongside that work.
      */
     private @Nullable Set<Holder> joinedHolders;
     private ShutdownPhaseTracker.@Nullable PendingOperation drainBlocker;

@@ -13,8 +13,9 @@ import org.jspecify.annotations.Nullable;
 /**
  * Slows down the retries of releases that a server has rejected, so that they do not use up its request quota.
  *
- * <p>Quota errors have no standard text, so the outcome of an attempt that gets one is unknown, and a cleanup release
- * follows in case it has set the key. The server may reject that too, so rejected releases pile up quickly.
+ * <p>Quota errors have no standard text, so the engine does not recognize them. The outcome of an attempt that gets one
+ * is therefore unknown, and a cleanup release follows in case it has set the key. The server may reject that too, so
+ * rejected releases pile up quickly.
  *
  * <p>Releases that got the same error from the same server wait in one {@link RetryQueue}. The cause may be a quota, or
  * just a short outage. A queue finds out which by going through three states, in this order:

@@ -338,8 +338,8 @@ public final class ReleaseSender {
         }
 
         /**
-         * Needed only once the first try has failed, because until then that try's own timeout limits the holder's
-         * wait.
+         * This timer is needed only once the first try has failed, because until then that try's own timeout limits the
+         * holder's wait.
          */
         private void scheduleOutcomeTimeout() {
             if (reason == Reason.HOLDER) {

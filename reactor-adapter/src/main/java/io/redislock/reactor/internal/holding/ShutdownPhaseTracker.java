@@ -15,9 +15,8 @@ import reactor.core.publisher.Sinks;
  * Tracks the phase of closing, and counts the operations that each phase waits for:
  * <ol>
  *   <li><i>Open.</i> Calls are accepted.
- *   <li><i>Draining.</i> Only <i>nested</i> calls, from work that already runs under a lock, may acquire locks. The
- *       phase ends when all locks are released, or at the drain timeout. It does not wait for a leader's lock, because
- *       a leader's work does not end by itself.
+ *   <li><i>Draining.</i> Only nested calls may acquire locks. The phase ends when all locks are released, or at the
+ *       drain timeout. It does not wait for a leader's lock, because a leader's work does not end by itself.
  *   <li><i>Closed.</i> All new calls fail. The phase ends when no operation is under way, or at the close timeout.
  *   <li><i>Terminated.</i> Nothing is waited for or retried any longer.
  * </ol>
@@ -66,7 +65,7 @@ public final class ShutdownPhaseTracker {
      * finished. Completing empty is no alternative, because the caller would take that for success.
      */
     public <T> Mono<T> failAfterLeaderTerm(WorkScope term, Throwable error) {
-        // The term may never end if the leader was elected through other locks, which stay open.
+        // The term may never end if the leader was elected through another ReactiveRedisLocks, which stays open.
         return new MonoLosslessPublishOn<>(term.whenLockEnded().or(termination.asMono()),
                 time.applicationCodeExecutor())
                 .then(Mono.error(error));
