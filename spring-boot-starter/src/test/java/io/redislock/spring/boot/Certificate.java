@@ -19,11 +19,11 @@ import static org.assertj.core.api.Assertions.assertThat;
  * @param pem the file with the certificate
  * @param key the file with its private key
  */
-record Certificate(Path pem, Path key) {
+public record Certificate(Path pem, Path key) {
 
     private static final String PASSWORD = "changeit";
 
-    static Certificate selfSigned(Path folder) throws IOException, InterruptedException, GeneralSecurityException {
+    public static Certificate selfSigned(Path folder) throws IOException, InterruptedException, GeneralSecurityException {
         Path store = folder.resolve("store.p12");
         Process keytool = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "keytool").toString(),
                 "-genkeypair", "-alias", "redis", "-keyalg", "EC", "-dname", "CN=redis", "-ext", "SAN=ip:127.0.0.1",
@@ -48,7 +48,7 @@ record Certificate(Path pem, Path key) {
     }
 
     /** Below the ports of outgoing connections. */
-    static int freePort() throws IOException {
+    public static int freePort() throws IOException {
         while (true) {
             int port = ThreadLocalRandom.current().nextInt(10_000, 20_000);
             try (ServerSocket probe = new ServerSocket(port, 1, InetAddress.getLoopbackAddress())) {

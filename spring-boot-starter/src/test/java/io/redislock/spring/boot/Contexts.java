@@ -9,7 +9,7 @@ import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.util.ClassUtils;
 
 /** Application contexts with the auto-configuration and what it builds on, on whichever Spring Boot is there. */
-final class Contexts {
+public final class Contexts {
 
     /** By name, because each Boot has half of them. That the right ones are there shows where Redis is used. */
     private static final List<String> NAMES = List.of(
@@ -23,12 +23,12 @@ final class Contexts {
     }
 
     /** Without an address of Redis. */
-    static ApplicationContextRunner runner() {
+    public static ApplicationContextRunner runner() {
         return new ApplicationContextRunner().withConfiguration(AutoConfigurations.of(configurations()));
     }
 
     /** On this server, which a busy machine may keep from answering within the usual time. */
-    static ApplicationContextRunner on(RedisServer redis) {
+    public static ApplicationContextRunner on(RedisServer redis) {
         return runner().withPropertyValues("spring.data.redis.url=" + redis.uri(),
                 "redislock.command-timeout=1m");
     }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.spring.boot.support.FlushedLog;
 import io.redislock.test.InMemoryLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisServer;

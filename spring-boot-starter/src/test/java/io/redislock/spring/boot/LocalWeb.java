@@ -14,11 +14,11 @@ import org.springframework.http.client.ReactorResourceFactory;
 
 /** What the web applications of tests have in common, and a client for them. */
 @Configuration(proxyBeanMethods = false)
-class LocalWeb {
+public class LocalWeb {
 
     private static final HttpClient HTTP = HttpClient.newHttpClient();
 
-    static HttpResponse<String> get(ConfigurableApplicationContext from, String path)
+    public static HttpResponse<String> get(ConfigurableApplicationContext from, String path)
             throws IOException, InterruptedException {
         String port = from.getEnvironment().getRequiredProperty("local.server.port");
         return HTTP.send(HttpRequest.newBuilder(URI.create("http://127.0.0.1:" + port + path))

@@ -5,6 +5,8 @@ import static org.mockito.Mockito.RETURNS_MOCKS;
 import static org.mockito.Mockito.mock;
 
 import io.redislock.reactor.RedisLock;
+import io.redislock.spring.boot.audit.LockedAuditTest;
+import io.redislock.spring.boot.audit.OptionalDependencyBase;
 import io.redislock.test.InMemoryLocks;
 import io.redislock.testsupport.Await;
 import org.junit.jupiter.api.Test;

@@ -3,9 +3,9 @@ package io.redislock.spring.boot.shapes;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.DynamicTest.dynamicTest;
 
-import io.redislock.spring.boot.FlushedLog;
 import io.redislock.spring.boot.shapes.ShapeApplication.Advice;
 import io.redislock.spring.boot.shapes.ShapeApplication.CallTranscripts;
+import io.redislock.spring.boot.support.FlushedLog;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;

@@ -1,0 +1,64 @@
+package io.redislock.spring.boot.jobs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.redislock.spring.boot.Locked;
+import java.util.concurrent.TimeUnit;
+
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.spring.boot.internal.locked.LockedMethods;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.springframework.beans.factory.support.StaticListableBeanFactory;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
+import org.springframework.core.env.StandardEnvironment;
+import org.springframework.scheduling.annotation.Scheduled;
+import reactor.core.publisher.Mono;
+
+@ExtendWith(OutputCaptureExtension.class)
+class JobPeriodTest {
+
+    @Test
+    void minimumHoldThatCoversTheNextRunIsLogged(CapturedOutput log) {
+        new LockedMethods(new StaticListableBeanFactory().getBeanProvider(ReactiveRedisLocks.class),
+                new StandardEnvironment(), () -> true).getClassFilter().matches(Jobs.class);
+
+        String finding = ": atLeast is not shorter than the period of @Scheduled, ";
+        assertThat(log).containsOnlyOnce("Jobs.rate" + finding + "PT1M")
+                .containsOnlyOnce("Jobs.placeholder" + finding + "PT30S")
+                .containsOnlyOnce("Jobs.cron" + finding + "PT1H")
+                .doesNotContain("Jobs.sound");
+    }
+
+    static class Jobs {
+
+        @Scheduled(fixedRate = 1, timeUnit = TimeUnit.MINUTES)
+        @Locked(value = "'job'", skipIfBusy = true, atLeast = "60s")
+        Mono<Void> rate() {
+            return Mono.empty();
+        }
+
+        @Scheduled(fixedRateString = "${period:PT30S}")
+        @Locked(value = "'job'", skipIfBusy = true, atLeast = "1m")
+        Mono<Void> placeholder() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = "0 0 8,17,18 * * *")
+        @Locked(value = "'job'", skipIfBusy = true, atLeast = "1h")
+        Mono<Void> cron() {
+            return Mono.empty();
+        }
+
+        @Scheduled(fixedRate = 60_000)
+        @Scheduled(fixedDelay = 50_000)
+        @Scheduled(cron = Scheduled.CRON_DISABLED)
+        @Scheduled(cron = "0 0 0 31 2 *")
+        @Scheduled(fixedRateString = "#{@periods.job}")
+        @Locked(value = "'job'", skipIfBusy = true, atLeast = "50s")
+        Mono<Void> sound() {
+            return Mono.empty();
+        }
+    }
+}
