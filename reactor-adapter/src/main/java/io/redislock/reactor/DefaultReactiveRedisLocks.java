@@ -20,7 +20,7 @@ import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.holding.WorkCancelledByCloseWarning;
 import io.redislock.reactor.internal.inspection.InspectCall;
-import io.redislock.reactor.internal.inspection.LocalHoldInspectorAndRevoker;
+import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.operator.MonoLosslessPublishOn;
 import io.redislock.reactor.internal.overload.AdmissionControl;
@@ -58,7 +58,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     private final String keyPrefix;
     private final LockOptions defaults;
     private final LowLevelOperations lowLevel;
-    private final LocalHoldInspectorAndRevoker holds;
+    private final LocalHolds holds;
     private final Mono<Void> closed;
     private final SingleFlightRegistry flights;
 
@@ -93,7 +93,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
                 .doOnTerminate(threads::dispose)
                 .cache();
         this.flights = new SingleFlightRegistry(leases, time, closing, signals, admission);
-        this.holds = new LocalHoldInspectorAndRevoker(table);
+        this.holds = new LocalHolds(table);
         settings.listeners().forEach(holds::supplyHoldAgeLookupTo);
         table.watch(leases);
     }

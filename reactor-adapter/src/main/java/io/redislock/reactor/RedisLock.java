@@ -3,7 +3,7 @@ package io.redislock.reactor;
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.LockState;
-import io.redislock.reactor.internal.composed.LeakProofUsingWhenAcquisition;
+import io.redislock.reactor.internal.composed.UsingWhenAcquisition;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.Optional;
@@ -103,7 +103,7 @@ public interface RedisLock {
      */
     static <T> Mono<T> usingWhen(Mono<? extends RedisLock> acquisition,
             Function<? super RedisLock, ? extends Mono<? extends T>> work) {
-        return LeakProofUsingWhenAcquisition.<T>createWorkOperator(acquisition, work).toMono();
+        return UsingWhenAcquisition.<T>createWorkOperator(acquisition, work).toMono();
     }
 
     /**
@@ -117,7 +117,7 @@ public interface RedisLock {
      */
     static <T> Flux<T> usingWhenMany(Mono<? extends RedisLock> acquisition,
             Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
-        return LeakProofUsingWhenAcquisition.<T>createWorkOperator(acquisition, work).toFlux();
+        return UsingWhenAcquisition.<T>createWorkOperator(acquisition, work).toFlux();
     }
 
     /** {@return the key as the caller gave it, without a configured prefix} */

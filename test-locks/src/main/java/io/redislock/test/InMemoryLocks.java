@@ -8,7 +8,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.test.internal.InMemoryLockStore;
-import io.redislock.test.internal.SameThreadLossNotifyingTimeSource;
+import io.redislock.test.internal.InMemoryTimeSource;
 import java.lang.reflect.Constructor;
 import java.time.Duration;
 import java.util.Objects;
@@ -40,7 +40,7 @@ public final class InMemoryLocks extends ForwardingLocks {
     private static final String ANOTHER_PROCESS = "another process";
 
     private final InMemoryLockStore store;
-    private final SameThreadLossNotifyingTimeSource time;
+    private final InMemoryTimeSource time;
 
     /** Locks with the default options. */
     public InMemoryLocks() {
@@ -49,10 +49,10 @@ public final class InMemoryLocks extends ForwardingLocks {
 
     /** @param defaults the options of calls without options of their own */
     public InMemoryLocks(LockOptions defaults) {
-        this(new SameThreadLossNotifyingTimeSource(), defaults);
+        this(new InMemoryTimeSource(), defaults);
     }
 
-    private InMemoryLocks(SameThreadLossNotifyingTimeSource time, LockOptions defaults) {
+    private InMemoryLocks(InMemoryTimeSource time, LockOptions defaults) {
         this(new InMemoryLockStore(time) {
             @Override
             public boolean pacesChecks() {
@@ -61,7 +61,7 @@ public final class InMemoryLocks extends ForwardingLocks {
         }, time, defaults);
     }
 
-    private InMemoryLocks(InMemoryLockStore store, SameThreadLossNotifyingTimeSource time, LockOptions defaults) {
+    private InMemoryLocks(InMemoryLockStore store, InMemoryTimeSource time, LockOptions defaults) {
         super(on(store, time, Objects.requireNonNull(defaults, "defaults")));
         this.store = store;
         this.time = time;

@@ -4,7 +4,7 @@ import io.redislock.reactor.internal.inspection.DefaultInstanceName;
 import io.redislock.spring.boot.internal.cache.CacheLoadCoordinator;
 import io.redislock.spring.boot.internal.cache.SingleFlightCachePostProcessor;
 import io.redislock.spring.boot.internal.connection.CommandObservationPredicate;
-import io.redislock.spring.boot.internal.connection.CustomBeanIgnoresReplicaPropertiesWarning;
+import io.redislock.spring.boot.internal.connection.IgnoredReplicasWarning;
 import io.redislock.spring.boot.internal.connection.ShutdownOrderRegistrar;
 import io.redislock.spring.boot.internal.connection.TaskAwaitTerminationReader;
 import java.util.List;
@@ -84,9 +84,9 @@ public class RedisLockAutoConfiguration {
     }
 
     @Bean
-    CustomBeanIgnoresReplicaPropertiesWarning redisLockReplicasCheck(RedisLockProperties properties,
+    IgnoredReplicasWarning redisLockReplicasCheck(RedisLockProperties properties,
             ObjectProvider<ReactiveRedisLocks> locks) {
-        return new CustomBeanIgnoresReplicaPropertiesWarning(Objects.requireNonNullElse(properties.replicas(), 0),
+        return new IgnoredReplicasWarning(Objects.requireNonNullElse(properties.replicas(), 0),
                 properties.connectedReplicas(), locks);
     }
 

@@ -55,7 +55,7 @@ public final class AsyncLogger {
 
     /** This is for warnings about the caller's own code. */
     public void warnSynchronouslyIfAllowed(String message) {
-        if (Schedulers.isInNonBlockingThread() || ApplicationCodeLoopTimeBudget.isOnEventLoop()) {
+        if (Schedulers.isInNonBlockingThread() || EventLoopBudget.isOnEventLoop()) {
             warn("{}", message);
         } else {
             logger.warn("{}", message);

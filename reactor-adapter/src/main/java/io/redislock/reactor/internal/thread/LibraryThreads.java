@@ -69,7 +69,7 @@ public final class LibraryThreads implements InlineOrOffloadExecutor {
 
     @Override
     public boolean tryRunOnCurrentThread(String key, Runnable code) {
-        return !isOnTimerThread() && ApplicationCodeLoopTimeBudget.tryRunWithinBudget(key, code);
+        return !isOnTimerThread() && EventLoopBudget.tryRunWithinBudget(key, code);
     }
 
     @Override

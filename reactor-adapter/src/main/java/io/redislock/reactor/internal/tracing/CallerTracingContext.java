@@ -1,7 +1,7 @@
 package io.redislock.reactor.internal.tracing;
 
-import io.redislock.reactor.internal.thread.ApplicationCodeLoopTimeBudget;
 import io.redislock.reactor.internal.thread.AsyncLogger;
+import io.redislock.reactor.internal.thread.EventLoopBudget;
 import io.redislock.reactor.internal.thread.LibraryThreads;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
@@ -84,7 +84,7 @@ public final class CallerTracingContext {
     }
 
     public void runInTraceIfOnEventLoop(Runnable step) {
-        if (ApplicationCodeLoopTimeBudget.isOnEventLoop()) {
+        if (EventLoopBudget.isOnEventLoop()) {
             runInTrace(step);
         } else {
             step.run();

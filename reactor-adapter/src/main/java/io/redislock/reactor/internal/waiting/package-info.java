@@ -11,12 +11,12 @@
  * full, and {@code WaitingPolicyTest} has a test under each rule's name.
  * <ol>
  * <li>Callers are served in order: {@link WaitQueue}.
- * <li>One attempt at a time: {@link SingleAttemptPerKeyTracker}.
+ * <li>One attempt at a time: {@link AttemptTracker}.
  * <li>An attempt needs a reason: {@link AttemptPacer}.
  * <li>Fruitless changes slow down: {@code AttemptPacer.KeyChangeBackoff}.
  * <li>Busy needs evidence: {@code KeyWaiters.reportBusyToBlockedWaiters} and
  *     {@code KeyWaiters.startAttemptOrReportBusy}.
- * <li>Every wait ends: {@link SingleAttemptPerKeyTracker#collectTimedOutWaiters}.
+ * <li>Every wait ends: {@link AttemptTracker#collectTimedOutWaiters}.
  * <li>Processes take turns: {@code CrossProcessContentionState.mustQueue} and {@link CrossProcessFairness}.
  * <li>A turn lasts one time slice: {@code CrossProcessContentionState.isWithinTimeSlice}.
  * <li>A long streak pauses: {@code CrossProcessContentionState.FairnessPauseSchedule}.

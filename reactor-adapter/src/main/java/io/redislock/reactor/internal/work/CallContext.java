@@ -36,7 +36,7 @@ import reactor.util.context.ContextView;
  * never reads.
  *
  * <p><b>Thread-locals.</b> A blocking function has no Reactor context, so {@link BlockingWorkThreadMarker} is also kept
- * in a thread-local. The library's other thread-locals, as in {@code ApplicationCodeLoopTimeBudget}, only record what
+ * in a thread-local. The library's other thread-locals, as in {@code EventLoopBudget}, only record what
  * one thread is doing at the moment, so they need not follow a call to another thread.
  *
  * @param inheritedScope the innermost work whose Reactor context the call has inherited; that work may have ended

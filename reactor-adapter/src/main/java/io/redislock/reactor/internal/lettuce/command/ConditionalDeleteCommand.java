@@ -38,21 +38,21 @@ public enum ConditionalDeleteCommand implements ProtocolKeyword {
      * not accept the command.
      */
     public StoreRequest<Long> createReleaseRequest(String key, String value) {
-        return new ReleaseRequestWithScriptFallback(key, value);
+        return new ReleaseRequest(key, value);
     }
 
     private RespArguments arguments(String key, String value) {
         return this == DELEX ? RespArguments.of(key, "IFEQ", value) : RespArguments.of(key, value);
     }
 
-    private final class ReleaseRequestWithScriptFallback extends StoreRequest<Long> {
+    private final class ReleaseRequest extends StoreRequest<Long> {
 
         /** Stands for the reply 0, which means an absent key or another owner. A GET then tells the two apart. */
         private static final String NOT_DELETED = "The key was not deleted";
 
         private final String value;
 
-        ReleaseRequestWithScriptFallback(String key, String value) {
+        ReleaseRequest(String key, String value) {
             super(key);
             this.value = value;
         }
@@ -88,7 +88,7 @@ public enum ConditionalDeleteCommand implements ProtocolKeyword {
 
         @Override
         public @Nullable String inconclusiveReason() {
-            return output != null && output == 0 ? ReleaseRequestWithScriptFallback.NOT_DELETED : null;
+            return output != null && output == 0 ? ReleaseRequest.NOT_DELETED : null;
         }
     }
 

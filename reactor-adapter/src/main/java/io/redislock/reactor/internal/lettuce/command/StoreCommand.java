@@ -102,7 +102,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
     private boolean followsMove;
     private String script = "";
     private volatile @Nullable StatusOutput<String, String> asking;
-    private @Nullable CommandSenderCallbacks outbox;
+    private @Nullable CommandOutbox outbox;
     private @Nullable StoreCommand<?> second;
     private volatile int writes;
     private volatile int ended;
@@ -242,18 +242,18 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
     }
 
     /** Called before the outbox sends the command. Returns false when the command has ended already. */
-    public boolean begin(CommandSenderCallbacks by) {
+    public boolean begin(CommandOutbox by) {
         outbox = by;
         return SENDING.compareAndSet(this, NOT_BEGUN, BEGUN);
     }
 
     /** Whether it was given to this outbox. */
-    public boolean isIn(CommandSenderCallbacks which) {
+    public boolean isIn(CommandOutbox which) {
         return outbox == which;
     }
 
     /** The connection that it was sent on. */
-    public CommandSenderCallbacks sender() {
+    public CommandOutbox sender() {
         return Objects.requireNonNull(outbox, "sent");
     }
 

@@ -9,7 +9,7 @@ import io.lettuce.core.tracing.Tracing;
 import io.netty.channel.Channel;
 import io.netty.util.concurrent.EventExecutor;
 import io.netty.util.internal.ThreadExecutorMap;
-import io.redislock.reactor.internal.lettuce.command.CommandSenderCallbacks;
+import io.redislock.reactor.internal.lettuce.command.CommandOutbox;
 import io.redislock.reactor.internal.lettuce.command.LettuceReactiveApiShim;
 import io.redislock.reactor.internal.lettuce.command.RequestQueueLimiter;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
@@ -51,7 +51,7 @@ import reactor.util.context.ContextView;
  *
  * <p>Where the client bounds its request queue, commands that it would reject stay here until earlier ones have ended.
  */
-public final class Outbox implements CommandSenderCallbacks {
+public final class Outbox implements CommandOutbox {
 
     /** Tried at 1 to 512 in flight: a quarter has less throughput at 16, an eighth two thirds of it. */
     private static final int SHARE = 2;

@@ -43,7 +43,7 @@ public final class OwnConnection extends OwnConnections {
     private final String unusedKey;
     /** Created once, because each keeps the latency and the Sentinel reports of earlier attempts. */
     private final Mono<List<RedisEndpointConnector>> endpoints;
-    private final MaintenanceRedirectAddressRecorder maintenance;
+    private final MovingNoticeRecorder maintenance;
     /** Refilled only when a primary is found, so that an address without one gets a single burst of connections. */
     private final AtomicInteger redials = new AtomicInteger(REDIALS);
 
@@ -56,7 +56,7 @@ public final class OwnConnection extends OwnConnections {
         this.client = client;
         this.uris = uris;
         this.unusedKey = unusedKey;
-        this.maintenance = new MaintenanceRedirectAddressRecorder(client, this::firstAddress);
+        this.maintenance = new MovingNoticeRecorder(client, this::firstAddress);
         this.endpoints = Flux.defer(() -> Flux.fromIterable(addresses()))
                 .map(uri -> new RedisEndpointConnector(client, uri))
                 .collectList()
@@ -75,7 +75,7 @@ public final class OwnConnection extends OwnConnections {
         });
         Mono<PrimaryConnection> watched = uris.size() <= 1 && hasSentinels()
                 ? endpoints.flatMap(only ->
-                        SentinelReplacedPrimaryDisconnector.connectAndMonitor(only.get(0), connected))
+                        OldPrimaryDisconnector.connectAndMonitor(only.get(0), connected))
                 : connected;
         return watched.map(server -> new SingleServerConnections(server, beside(), subscriber(), unusedKey));
     }

@@ -45,7 +45,7 @@ final class SentinelEpochRanking {
     /** Emits all Sentinels, including those that do not answer, and never fails. */
     Mono<List<RedisURI>> queryEpochsAndSortSentinels(Duration timeout) {
         List<RedisURI> sentinels = uri.getSentinels();
-        // Even a single Sentinel is queried, because SentinelReplacedPrimaryDisconnector needs the current epoch to
+        // Even a single Sentinel is queried, because OldPrimaryDisconnector needs the current epoch to
         // recognize a failover.
         if (sentinels.isEmpty()) {
             return Mono.just(sentinels);

@@ -9,11 +9,11 @@
  * <li>The connection: {@link OwnConnection} opens it, {@link StuckConnectionReconnector} notices when it is stuck, and
  *     {@link WriteProbe} checks that a server accepts writes. {@link Tracking} receives changes of keys.
  * <li>Connecting: {@link RedisEndpointConnector} opens connections to one URI, with a {@link ConnectAttempt} for each
- *     and within an {@link AdaptiveConnectTimeout}. {@link MaintenanceRedirectAddressRecorder} follows the maintenance
+ *     and within an {@link AdaptiveConnectTimeout}. {@link MovingNoticeRecorder} follows the maintenance
  *     notices of managed services.
  * <li>Sentinel: {@link SentinelEpochRanking} chooses the Sentinel to believe when connecting.
- *     {@link SentinelReplacedPrimaryDisconnector} then polls each Sentinel over a {@link SentinelConnection}, and
- *     {@link SentinelFailoverDisconnectPolicy} decides when to leave the primary, whose address
+ *     {@link OldPrimaryDisconnector} then polls each Sentinel over a {@link SentinelConnection}, and
+ *     {@link OldPrimaryPolicy} decides when to leave the primary, whose address
  *     {@link RemoteAddressTracker} records.
  * <li>A restarted Spring connection factory: {@link OptionsMirroringClient} is the base of the library's own clients.
  *     The rest is in the parent package: {@code ApplicationRedisClientSource}, {@code ReplaceableClientConnector},

@@ -2,8 +2,8 @@ package io.redislock.reactor.internal.lettuce.loop;
 
 import io.netty.util.concurrent.EventExecutor;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.thread.ApplicationCodeLoopTimeBudget;
 import io.redislock.reactor.internal.thread.AsyncLogger;
+import io.redislock.reactor.internal.thread.EventLoopBudget;
 import io.redislock.reactor.internal.time.PerSubjectThrottle;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -41,7 +41,7 @@ public final class EventLoopWatchdog {
     private final Runnable onBlocked;
 
     /** Knows the loop's thread and its progress. It is {@code null} until the first probe has run. */
-    private volatile @Nullable ApplicationCodeLoopTimeBudget budget;
+    private volatile @Nullable EventLoopBudget budget;
     private volatile boolean tickScheduled;
     /** This field and the next three are guarded by this object's monitor. */
     private boolean probePending;
@@ -78,7 +78,7 @@ public final class EventLoopWatchdog {
 
     /** Call this when the event loop has written a command or read a reply. */
     public void onProgress() {
-        ApplicationCodeLoopTimeBudget loopBudget = budget;
+        EventLoopBudget loopBudget = budget;
         if (loopBudget != null && loopBudget.thread() == Thread.currentThread()) {
             loopBudget.recordProgressForWatchdog();
         }
@@ -113,7 +113,7 @@ public final class EventLoopWatchdog {
     }
 
     private synchronized void onProbeRan() {
-        budget = ApplicationCodeLoopTimeBudget.getOrCreateForEventLoop(loop);
+        budget = EventLoopBudget.getOrCreateForEventLoop(loop);
         probePending = false;
         stuckTicks = 0;
         if (blocked) {
@@ -147,18 +147,18 @@ public final class EventLoopWatchdog {
     }
 
     private int handledCommandAndReplyCount() {
-        ApplicationCodeLoopTimeBudget loopBudget = budget;
+        EventLoopBudget loopBudget = budget;
         return loopBudget == null ? 0 : loopBudget.progressCounter();
     }
 
     private int stuckTickThreshold() {
-        ApplicationCodeLoopTimeBudget loopBudget = budget;
+        EventLoopBudget loopBudget = budget;
         return loopBudget != null && loopBudget.thread().getState() == Thread.State.RUNNABLE
                 ? MAX_TICKS_WHILE_RUNNING : MAX_TICKS_WHILE_WAITING;
     }
 
     private void logBlockingStackTrace() {
-        ApplicationCodeLoopTimeBudget loopBudget = budget;
+        EventLoopBudget loopBudget = budget;
         if (loopBudget == null || !WARNING_LIMIT.tryAcquire(loopBudget.thread().getName())) {
             return;
         }

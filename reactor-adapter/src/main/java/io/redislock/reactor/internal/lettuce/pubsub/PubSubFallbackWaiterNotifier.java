@@ -25,7 +25,7 @@ import reactor.core.publisher.Mono;
 
 /**
  * Reports changes of keys through Pub/Sub while the main connection to a server has no tracking. Each process publishes
- * its own changes, and listens on a {@link DeliveryCheckedPubSubConnection}.
+ * its own changes, and listens on a {@link CheckedPubSubConnection}.
  *
  * <p>If that connection fails, the waiters poll until a new one works. This process keeps publishing meanwhile, because
  * other processes may still be listening.
@@ -52,7 +52,7 @@ public final class PubSubFallbackWaiterNotifier {
 
     private volatile PubSubDialect dialect = PubSubDialect.CLASSIC;
     private volatile boolean publishing;
-    private volatile @Nullable DeliveryCheckedPubSubConnection latestConnection;
+    private volatile @Nullable CheckedPubSubConnection latestConnection;
     private volatile @Nullable KeyChangeSubscriptions subscriptions;
     private volatile Mono<Void> connectionClosed = Mono.empty();
     private volatile @Nullable String whyUntracked;
@@ -96,10 +96,10 @@ public final class PubSubFallbackWaiterNotifier {
     }
 
     private Flux<KeyChangeSubscriptions> connectAndListen(RedisReactiveCommands<String, String> mainCommands) {
-        return Flux.usingWhen(openConnection.map(connection -> latestConnection = new DeliveryCheckedPubSubConnection(
+        return Flux.usingWhen(openConnection.map(connection -> latestConnection = new CheckedPubSubConnection(
                         (StatefulRedisPubSubConnection<String, String>) connection, mainCommands, dialect, senderId,
                         unusedKey, watcher, isKeyOnServer)),
-                        DeliveryCheckedPubSubConnection::listenAndKeepCheckingDelivery,
+                        CheckedPubSubConnection::listenAndKeepCheckingDelivery,
                         ended -> Mono.fromRunnable(() -> connectionClosed = ended.close()))
                 .doOnNext(this::activateSubscriptions);
     }
@@ -129,7 +129,7 @@ public final class PubSubFallbackWaiterNotifier {
     /** This is called when the server has rejected a script that publishes, but accepted the same change without it. */
     public void stopPublishingAndDropConnection(Throwable rejection) {
         publishing = false;
-        DeliveryCheckedPubSubConnection current = latestConnection;
+        CheckedPubSubConnection current = latestConnection;
         if (current != null) {
             current.fail(rejection);
         }

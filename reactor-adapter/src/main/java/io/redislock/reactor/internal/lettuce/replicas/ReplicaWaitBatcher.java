@@ -122,8 +122,8 @@ final class ReplicaWaitBatcher {
         // Writing the marker to one Cluster slot may keep failing, for example during a migration, which would hold up
         // the whole batch. So move on to the next lock's slot after every two failures.
         String lock = batch.get(failures / 2 % batch.size()).key;
-        SameServerProofKey marker = redirected ? SameServerProofKey.inAnySlotOfServer(lock, isOnTheServer)
-                : SameServerProofKey.inSlotOfLock(lock, isOnTheServer);
+        MarkerKey marker = redirected ? MarkerKey.inAnySlotOfServer(lock, isOnTheServer)
+                : MarkerKey.inSlotOfLock(lock, isOnTheServer);
         Mono<Void> marked = Mono.defer(() -> marker.writeInSession(session))
                 .onErrorMap(RedisCommandExecutionException.class, error -> mapMarkerError(error, redirected));
         Mono.defer(this::getOrOpenConnection)

@@ -83,7 +83,7 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
         connection.addListener(this);
     }
 
-    Mono<WaitResult> deleteMarkerAndAwaitReplicas(SameServerProofKey marker, Duration waitTimeout) {
+    Mono<WaitResult> deleteMarkerAndAwaitReplicas(MarkerKey marker, Duration waitTimeout) {
         return Mono.defer(() -> {
             List<RedisCommand<String, String, ?>> batch = new ArrayList<>();
             if (marker.needsAsking()) {

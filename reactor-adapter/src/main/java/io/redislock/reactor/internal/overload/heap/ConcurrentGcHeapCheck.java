@@ -11,7 +11,7 @@ import org.jspecify.annotations.Nullable;
  * Checks whether the heap is nearly full under ZGC and Shenandoah. What their cycles leave overstates the live data,
  * because it includes everything that was allocated during the cycle.
  *
- * <p>If the heap has one generation, {@link SingleGenerationLiveHeapEstimator} estimates the live data. If it has two,
+ * <p>If the heap has one generation, {@link LiveHeapEstimator} estimates the live data. If it has two,
  * only the old generation is measured. Live data soon moves there when memory is short, and the old generation can grow
  * to the whole heap.
  */
@@ -58,7 +58,7 @@ final class ConcurrentGcHeapCheck {
                     collector.getCollectionCount() > earlier && usedAfterLastCollection() != stale
                             && usedAfterLastCollection() > FULL_OLD_GENERATION_RATIO * heap;
         }
-        SingleGenerationLiveHeapEstimator generation = new SingleGenerationLiveHeapEstimator(collector, pool);
+        LiveHeapEstimator generation = new LiveHeapEstimator(collector, pool);
         return backlog -> generation.estimateLiveBytes(backlog) > FULL_HEAP_RATIO * heap;
     }
 

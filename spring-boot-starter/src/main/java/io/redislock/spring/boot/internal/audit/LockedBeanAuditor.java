@@ -127,7 +127,7 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
         }
         String remedy = "Add @Lazy where the bean is injected, or move the method to another bean.";
         for (LockedAnnotationDeclaration lock : LockedAnnotationDeclaration.findAllIn(type).values()) {
-            UnproxiedJobOrListenerAnnotation.findAllFor(lock.annotatedMethod(), type, beans).forEach(invoker -> {
+            UnproxiedJobOrListener.findAllFor(lock.annotatedMethod(), type, beans).forEach(invoker -> {
                 String cause = "the bean is in a circular reference, so " + invoker.annotation()
                         + (invoker.certainToCall() ? " would" : " may") + " call it without its proxy";
                 if (invoker.certainToCall()) {

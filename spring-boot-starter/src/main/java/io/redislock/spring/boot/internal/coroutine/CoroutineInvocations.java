@@ -44,12 +44,12 @@ public final class CoroutineInvocations {
     /** Defers the release of the lock until the function's coroutine has ended. */
     public static Publisher<Object> invokeHoldingLockUntilCoroutineEnds(MethodInvocation invocation) {
         if (!KotlinDetector.isSuspendingFunction(invocation.getMethod())) {
-            return LockReleaseDeferringContextElement.runCoroutineDeferringLockRelease(EmptyCoroutineContext.INSTANCE,
+            return CoroutineEndWatcher.runCoroutineDeferringLockRelease(EmptyCoroutineContext.INSTANCE,
                     context -> invokeFlowFunction(invocation, context));
         }
         Object[] arguments = invocation.getArguments();
         Continuation<?> caller = (Continuation<?>) arguments[arguments.length - 1];
-        return LockReleaseDeferringContextElement.runCoroutineDeferringLockRelease(caller.getContext(), context -> {
+        return CoroutineEndWatcher.runCoroutineDeferringLockRelease(caller.getContext(), context -> {
             arguments[arguments.length - 1] = new ContinuationWithContext(caller, context);
             return invokeSuspendingFunction(invocation);
         });

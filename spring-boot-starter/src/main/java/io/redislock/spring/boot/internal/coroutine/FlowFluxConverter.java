@@ -56,7 +56,7 @@ public final class FlowFluxConverter {
             Function<Publisher<Object>, Flux<Object>> operator) {
         return (Flow<Object>) (collector, next) -> {
             Flow<Object> masked = toFlow(operator.apply(
-                    LockReleaseDeferringContextElement.runCoroutineDeferringLockRelease(next.getContext(),
+                    CoroutineEndWatcher.runCoroutineDeferringLockRelease(next.getContext(),
                             context -> toFlux(() -> (Flow<?>) flow, context))));
             Flow<?> decorated = LockedCoroutineRun.isPresentIn(next.getContext()) ? restoreNulls(masked) : masked;
             return decorated.collect(collector, next);

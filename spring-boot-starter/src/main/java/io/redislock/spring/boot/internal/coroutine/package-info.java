@@ -1,6 +1,6 @@
 /**
  * Detects when a Kotlin coroutine has really ended, even after a cancel, so that the release of a lock and the rollback
- * of a transaction can wait for it. Read {@link LockReleaseDeferringContextElement} first, which watches the
+ * of a transaction can wait for it. Read {@link CoroutineEndWatcher} first, which watches the
  * coroutine's job. {@link RunningCoroutines}, a key in the Reactor context that only the starter reads, is the
  * <i>tracker</i> of the coroutines of one call or transaction. {@link LockedCoroutineRun} ties a {@code @Locked}
  * function to the coroutine that called it.

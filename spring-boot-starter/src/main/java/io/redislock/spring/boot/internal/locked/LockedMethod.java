@@ -67,7 +67,7 @@ final class LockedMethod implements MethodInterceptor {
     private final boolean severalKeys;
     private final List<LockedKey> keys;
     private final Supplier<LockOptions> options;
-    private final @Nullable BusyOrUnavailableErrorSuppressor skipping;
+    private final @Nullable SkipIfBusyErrorFilter skipping;
     private final boolean skipsAndHolds;
     private final boolean finishesByProperty;
     private final boolean suspending;
@@ -89,14 +89,14 @@ final class LockedMethod implements MethodInterceptor {
         this.placeholders = placeholders;
         this.warnings = new LockedMethodWarnings(method, locked);
         boolean skipIfBusy = locked.skipIfBusy();
-        this.skipping = skipIfBusy ? new BusyOrUnavailableErrorSuppressor(method) : null;
+        this.skipping = skipIfBusy ? new SkipIfBusyErrorFilter(method) : null;
         this.suspending = KotlinDetector.isSuspendingFunction(method);
         this.adapter = ReactiveAdapterRegistry.getSharedInstance()
                 .getAdapter(new MethodParameter(method, -1).getParameterType());
         if (!suspending && (adapter == null || !adapter.getDescriptor().isDeferred())) {
             throw refused(method, "the method returns " + method.getReturnType().getSimpleName()
                             + ", and waiting for the lock would block its caller",
-                    ScheduledJobLockOptionWarnings.isScheduled(method) ? BLOCKING_JOB
+                    ScheduledJobWarnings.isScheduled(method) ? BLOCKING_JOB
                             : BLOCKING_CALL + (skipIfBusy ? SKIP_BY_HAND : ""),
                     null);
         }
@@ -123,9 +123,9 @@ final class LockedMethod implements MethodInterceptor {
             this.finishesByProperty = methodsFinish.getAsBoolean() && (adapter == null || !adapter.isMultiValue());
             LockOptions own = options(locked, LockOptions.defaults()); // refuses bad values now
             if (skipIfBusy) {
-                ScheduledJobLockOptionWarnings.warnIfHoldCoversPeriod(method, own, placeholders, warnings);
+                ScheduledJobWarnings.warnIfHoldCoversPeriod(method, own, placeholders, warnings);
             }
-            ScheduledJobLockOptionWarnings.warnIfOtherInstancesRerun(method, skipIfBusy, own, placeholders, warnings);
+            ScheduledJobWarnings.warnIfOtherInstancesRerun(method, skipIfBusy, own, placeholders, warnings);
             if (!locked.expiry().isEmpty()) { // the configured expiry is known only at the first call
                 warnIfMeantAsInterval(locked, own);
             }

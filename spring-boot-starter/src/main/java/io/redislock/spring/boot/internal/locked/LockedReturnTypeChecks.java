@@ -38,7 +38,7 @@ final class LockedReturnTypeChecks {
         MethodParameter result = new MethodParameter(method, -1);
         boolean mayBeEmpty =
                 adapter != null ? adapter.supportsEmpty() : result.isOptional() || returnsUnitOrTypeVariable(method);
-        boolean ignored = ScheduledJobLockOptionWarnings.isScheduled(method);
+        boolean ignored = ScheduledJobWarnings.isScheduled(method);
         if (mayBeEmpty || ignored) {
             return;
         }

@@ -20,7 +20,7 @@ import org.jspecify.annotations.Nullable;
  * opens the replacements at the remembered address. The configured host name would still lead to the old node for some
  * seconds.
  */
-final class MaintenanceRedirectAddressRecorder implements PushListener {
+final class MovingNoticeRecorder implements PushListener {
 
     private record MovingNotice(RedisEndpointConnector target, long endNanos) {
     }
@@ -29,7 +29,7 @@ final class MaintenanceRedirectAddressRecorder implements PushListener {
     private final Supplier<RedisURI> uriTemplate;
     private volatile @Nullable MovingNotice lastNotice;
 
-    MaintenanceRedirectAddressRecorder(RedisClient client, Supplier<RedisURI> uriTemplate) {
+    MovingNoticeRecorder(RedisClient client, Supplier<RedisURI> uriTemplate) {
         this.client = client;
         this.uriTemplate = uriTemplate;
     }

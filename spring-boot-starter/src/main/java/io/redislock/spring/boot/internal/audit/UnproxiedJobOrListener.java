@@ -23,7 +23,7 @@ import org.springframework.scheduling.annotation.Scheduled;
  *
  * @param certainToCall false if the library does not know the annotation, or the configuration may turn it off
  */
-record UnproxiedJobOrListenerAnnotation(String annotation, boolean certainToCall) {
+record UnproxiedJobOrListener(String annotation, boolean certainToCall) {
 
     /** The known annotations, with the prefixes under which {@code auto-startup=false} turns their calls off. */
     private static final Map<String, List<String>> PROPERTY_PREFIXES_BY_ANNOTATION = Map.of(
@@ -33,7 +33,7 @@ record UnproxiedJobOrListenerAnnotation(String annotation, boolean certainToCall
             "org.springframework.amqp.rabbit.annotation.RabbitListener",
             List.of("spring.rabbitmq.listener.simple", "spring.rabbitmq.listener.direct"));
 
-    static Stream<UnproxiedJobOrListenerAnnotation> findAllFor(Method locked, Class<?> type,
+    static Stream<UnproxiedJobOrListener> findAllFor(Method locked, Class<?> type,
             ConfigurableListableBeanFactory beans) {
         return MethodReflection.allMethodsInHierarchy(type).stream()
                 .filter(method -> MethodReflection.haveSameImplementation(method, locked, type))
@@ -41,7 +41,7 @@ record UnproxiedJobOrListenerAnnotation(String annotation, boolean certainToCall
                 .flatMap(annotation -> fromAnnotation(annotation, type, beans).stream());
     }
 
-    private static Optional<UnproxiedJobOrListenerAnnotation> fromAnnotation(MergedAnnotation<?> declaredAnnotation,
+    private static Optional<UnproxiedJobOrListener> fromAnnotation(MergedAnnotation<?> declaredAnnotation,
             Class<?> type, ConfigurableListableBeanFactory beans) {
         // A method with @KafkaHandler or @RabbitHandler is called because of the listener annotation on its class.
         String annotationName = declaredAnnotation.getType().getName().replaceFirst("Handler$", "Listener");
@@ -60,7 +60,7 @@ record UnproxiedJobOrListenerAnnotation(String annotation, boolean certainToCall
                         PROPERTY_PREFIXES_BY_ANNOTATION.get(annotationName).stream()
                                 .map(prefix -> resolvePlaceholders("${" + prefix + ".auto-startup:}", beans)))
                 .allMatch(setting -> setting.isEmpty() || setting.equalsIgnoreCase("true"));
-        return Optional.of(new UnproxiedJobOrListenerAnnotation("@" + annotation.getType().getSimpleName(), starts));
+        return Optional.of(new UnproxiedJobOrListener("@" + annotation.getType().getSimpleName(), starts));
     }
 
     private static boolean hasPostProcessor(String className, ConfigurableListableBeanFactory beans) {

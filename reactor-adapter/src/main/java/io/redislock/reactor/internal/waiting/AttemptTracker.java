@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  *     like any other. If a reply can no longer arrive, the state becomes {@code MUST_REPEAT}.
  * </ul>
  */
-final class SingleAttemptPerKeyTracker {
+final class AttemptTracker {
 
     private enum State {
         IDLE,

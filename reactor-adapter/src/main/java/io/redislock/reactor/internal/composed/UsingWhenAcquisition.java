@@ -22,18 +22,18 @@ import reactor.util.context.Context;
  * {@link UsingWhenLocksToRelease} has recorded. If a usable lock arrives first, this class emits them as one
  * {@link UsingWhenLockLossGuard}, which {@link GuardedWorkOperator} releases even if it has cancelled meanwhile.
  */
-public final class LeakProofUsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
+public final class UsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
 
     private final Mono<? extends RedisLock> acquisition;
 
-    private LeakProofUsingWhenAcquisition(Mono<? extends RedisLock> acquisition) {
+    private UsingWhenAcquisition(Mono<? extends RedisLock> acquisition) {
         this.acquisition = Objects.requireNonNull(acquisition, "acquisition");
     }
 
     public static <T> GuardedWorkOperator<?, T> createWorkOperator(Mono<? extends RedisLock> acquisition,
             Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
         Objects.requireNonNull(work, "work");
-        return new GuardedWorkOperator<UsingWhenLockLossGuard, T>(new LeakProofUsingWhenAcquisition(acquisition),
+        return new GuardedWorkOperator<UsingWhenLockLossGuard, T>(new UsingWhenAcquisition(acquisition),
                 guard -> guard, false, guard -> work.apply(guard.handle()));
     }
 

@@ -10,7 +10,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 
-class ApplicationCodeLoopTimeBudgetTest {
+class EventLoopBudgetTest {
 
     private static final Runnable NOTHING = () -> { };
 
@@ -19,37 +19,37 @@ class ApplicationCodeLoopTimeBudgetTest {
     @Test
     void budgetLastsForOneLoopIteration() {
         onALoop(() -> {
-            assertThat(ApplicationCodeLoopTimeBudget.tryRunWithinBudget("slow",
-                    ApplicationCodeLoopTimeBudgetTest::useItUp)).isTrue();
-            assertThat(ApplicationCodeLoopTimeBudget.tryRunWithinBudget("next", NOTHING)).isFalse();
+            assertThat(EventLoopBudget.tryRunWithinBudget("slow",
+                    EventLoopBudgetTest::useItUp)).isTrue();
+            assertThat(EventLoopBudget.tryRunWithinBudget("next", NOTHING)).isFalse();
 
             assertThat(nextTurn).singleElement().satisfies(Runnable::run);
 
-            assertThat(ApplicationCodeLoopTimeBudget.tryRunWithinBudget("next", NOTHING)).isTrue();
+            assertThat(EventLoopBudget.tryRunWithinBudget("next", NOTHING)).isTrue();
         });
     }
 
     @Test
     void nestedSignalIsPartOfTheOuterOne() {
-        onALoop(() -> ApplicationCodeLoopTimeBudget.tryRunWithinBudget("outer", () -> {
-            ApplicationCodeLoopTimeBudget.tryRunWithinBudget("inner", ApplicationCodeLoopTimeBudgetTest::useItUp);
+        onALoop(() -> EventLoopBudget.tryRunWithinBudget("outer", () -> {
+            EventLoopBudget.tryRunWithinBudget("inner", EventLoopBudgetTest::useItUp);
 
-            assertThat(ApplicationCodeLoopTimeBudget.tryRunWithinBudget("inner", NOTHING)).isTrue();
-            assertThat(ApplicationCodeLoopTimeBudget.getOrCreateForEventLoop(nextTurn::add).lockKeyOfRunningCode())
+            assertThat(EventLoopBudget.tryRunWithinBudget("inner", NOTHING)).isTrue();
+            assertThat(EventLoopBudget.getOrCreateForEventLoop(nextTurn::add).lockKeyOfRunningCode())
                     .isEqualTo("outer");
         }));
     }
 
     @Test
     void otherThreadsHaveNoLimit() {
-        ApplicationCodeLoopTimeBudget.tryRunWithinBudget("slow", ApplicationCodeLoopTimeBudgetTest::useItUp);
+        EventLoopBudget.tryRunWithinBudget("slow", EventLoopBudgetTest::useItUp);
 
-        assertThat(ApplicationCodeLoopTimeBudget.tryRunWithinBudget("next", NOTHING)).isTrue();
+        assertThat(EventLoopBudget.tryRunWithinBudget("next", NOTHING)).isTrue();
     }
 
     private void onALoop(Runnable test) {
         assertThat(CompletableFuture.runAsync(() -> {
-            ApplicationCodeLoopTimeBudget.getOrCreateForEventLoop(nextTurn::add);
+            EventLoopBudget.getOrCreateForEventLoop(nextTurn::add);
             test.run();
         }, task -> new Thread(task).start())).succeedsWithin(Await.PATIENCE);
     }

@@ -25,16 +25,16 @@ import reactor.util.context.ContextView;
  * does not expose the job, so this class obtains it by being a {@code ThreadContextElement}: before the coroutine first
  * runs, Kotlin calls {@link #updateThreadContext} with a context that contains the job.
  */
-final class LockReleaseDeferringContextElement extends AbstractCoroutineContextElement
+final class CoroutineEndWatcher extends AbstractCoroutineContextElement
         implements ThreadContextElement<Unit> {
 
-    private static final CoroutineContext.Key<LockReleaseDeferringContextElement> KEY = new CoroutineContext.Key<>() {
+    private static final CoroutineContext.Key<CoroutineEndWatcher> KEY = new CoroutineContext.Key<>() {
     };
 
     private final AtomicBoolean started = new AtomicBoolean();
     private final ContextView subscriberContext;
 
-    private LockReleaseDeferringContextElement(ContextView subscriberContext) {
+    private CoroutineEndWatcher(ContextView subscriberContext) {
         super(KEY);
         this.subscriberContext = subscriberContext;
     }
@@ -48,8 +48,8 @@ final class LockReleaseDeferringContextElement extends AbstractCoroutineContextE
         return new Flux<>() {
             @Override
             public void subscribe(CoreSubscriber<? super Object> actual) {
-                LockReleaseDeferringContextElement element =
-                        new LockReleaseDeferringContextElement(actual.currentContext());
+                CoroutineEndWatcher element =
+                        new CoroutineEndWatcher(actual.currentContext());
                 // With Dispatchers.Unconfined, the coroutine starts inside subscribe(). A cancel just before
                 // updateThreadContext could release the lock although the coroutine is about to run. This hold closes
                 // that gap.

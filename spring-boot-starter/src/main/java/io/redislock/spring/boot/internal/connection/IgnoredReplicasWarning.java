@@ -14,7 +14,7 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
  * otherwise show only when a failover loses a lock. If the bean cannot wait for replicas at all, as with Redlock, the
  * startup fails.
  */
-public record CustomBeanIgnoresReplicaPropertiesWarning(int replicas, boolean connectedReplicas,
+public record IgnoredReplicasWarning(int replicas, boolean connectedReplicas,
         ObjectProvider<ReactiveRedisLocks> locks)
         implements SmartInitializingSingleton {
 

@@ -3,7 +3,7 @@ package io.redislock.reactor.internal.lettuce.connection;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.api.StatefulConnection;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
-import io.redislock.reactor.internal.lettuce.connection.SentinelFailoverDisconnectPolicy.Decision;
+import io.redislock.reactor.internal.lettuce.connection.OldPrimaryPolicy.Decision;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.FailedFeatureRetryBackoff;
 import io.redislock.reactor.internal.time.PerSubjectThrottle;
@@ -24,14 +24,14 @@ import reactor.core.publisher.Mono;
  * go on accepting writes for as long as it is cut off from the Sentinels, and for some seconds after any failover.
  *
  * <p>Each Sentinel is polled for its epoch over a connection that stays open, because the manual's ACL does not allow
- * subscribing to its events. {@link SentinelFailoverDisconnectPolicy} evaluates the replies. A Sentinel that does not
+ * subscribing to its events. {@link OldPrimaryPolicy} evaluates the replies. A Sentinel that does not
  * answer is retried without limit, because it may later be the only one to report a failover.
  *
  * <p>Other processes acquire locks on the old primary until they notice the failover too. The new primary never learns
  * of those locks, so it would let this process acquire the same ones. After leaving the old primary, this process
  * therefore delays its acquisitions by {@link #ACQUISITION_HOLD_OFF}.
  */
-final class SentinelReplacedPrimaryDisconnector {
+final class OldPrimaryDisconnector {
 
     /**
      * Allows other processes to poll their Sentinels once, connect to the new primary, notice their losses and cancel
@@ -53,16 +53,16 @@ final class SentinelReplacedPrimaryDisconnector {
     private final RedisEndpointConnector endpoint;
     private final PrimaryConnection server;
     private final RemoteAddressTracker addresses;
-    private final SentinelFailoverDisconnectPolicy detector;
+    private final OldPrimaryPolicy detector;
     private final BooleanSupplier clientShutDown;
     private final Map<Integer, SentinelConnection> connections = new ConcurrentHashMap<>();
 
-    private SentinelReplacedPrimaryDisconnector(RedisEndpointConnector endpoint, PrimaryConnection server,
+    private OldPrimaryDisconnector(RedisEndpointConnector endpoint, PrimaryConnection server,
             RemoteAddressTracker addresses) {
         this.endpoint = endpoint;
         this.server = server;
         this.addresses = addresses;
-        this.detector = new SentinelFailoverDisconnectPolicy(endpoint.uri.getSentinels().size(),
+        this.detector = new OldPrimaryPolicy(endpoint.uri.getSentinels().size(),
                 endpoint.sentinelRanking.highestEpoch());
         this.clientShutDown = HiddenField.shutdownOf(endpoint.client);
     }
@@ -75,7 +75,7 @@ final class SentinelReplacedPrimaryDisconnector {
             Mono<PrimaryConnection> connecting) {
         RemoteAddressTracker addresses = new RemoteAddressTracker();
         return connecting.doFirst(() -> endpoint.client.addListener(addresses))
-                .doOnNext(server -> new SentinelReplacedPrimaryDisconnector(endpoint, server, addresses).startPolling())
+                .doOnNext(server -> new OldPrimaryDisconnector(endpoint, server, addresses).startPolling())
                 .doOnError(failure -> endpoint.client.removeListener(addresses));
     }
 

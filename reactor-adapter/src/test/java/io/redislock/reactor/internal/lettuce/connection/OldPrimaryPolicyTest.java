@@ -2,7 +2,7 @@ package io.redislock.reactor.internal.lettuce.connection;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.redislock.reactor.internal.lettuce.connection.SentinelFailoverDisconnectPolicy.Decision;
+import io.redislock.reactor.internal.lettuce.connection.OldPrimaryPolicy.Decision;
 import java.net.InetSocketAddress;
 import java.net.SocketAddress;
 import java.util.List;
@@ -10,13 +10,13 @@ import java.util.Random;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-class SentinelFailoverDisconnectPolicyTest {
+class OldPrimaryPolicyTest {
 
     private static final SocketAddress A = InetSocketAddress.createUnresolved("a", 6379);
     private static final SocketAddress B = InetSocketAddress.createUnresolved("b", 6379);
     private static final SocketAddress C = InetSocketAddress.createUnresolved("c", 6379);
 
-    private SentinelFailoverDisconnectPolicy detector = new SentinelFailoverDisconnectPolicy(3, 5);
+    private OldPrimaryPolicy detector = new OldPrimaryPolicy(3, 5);
     private SocketAddress inUse = A;
 
     @Test
@@ -72,7 +72,7 @@ class SentinelFailoverDisconnectPolicyTest {
 
     @Test
     void withoutAKnownEpochTheFirstReportIsNoFailover() {
-        detector = new SentinelFailoverDisconnectPolicy(3, -1);
+        detector = new OldPrimaryPolicy(3, -1);
 
         assertThat(poll(0, 9, B)).isEqualTo(Decision.STAY);
         assertThat(poll(0, 10, B)).isEqualTo(Decision.DISCONNECT);
@@ -95,7 +95,7 @@ class SentinelFailoverDisconnectPolicyTest {
             List<SocketAddress> primaryByEpoch = random.ints(101, 0, 3).mapToObj(List.of(A, B, C)::get).toList();
             int[] epochs = new int[3];
             int highest = 0;
-            detector = new SentinelFailoverDisconnectPolicy(epochs.length, 0);
+            detector = new OldPrimaryPolicy(epochs.length, 0);
             inUse = primaryByEpoch.get(0);
             for (int round = 0; round < 100; round++) {
                 int sentinel = random.nextInt(epochs.length);

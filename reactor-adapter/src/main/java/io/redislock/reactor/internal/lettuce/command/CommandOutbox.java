@@ -4,7 +4,7 @@ package io.redislock.reactor.internal.lettuce.command;
  * What a {@link StoreCommand} needs from the {@code Outbox} that sends it. {@code Outbox} is in the connection package,
  * on which this package must not depend.
  */
-public interface CommandSenderCallbacks {
+public interface CommandOutbox {
 
     /** This is called only on the connection's event loop. */
     void onCommandEncoding();

@@ -19,13 +19,13 @@ import org.springframework.scheduling.annotation.Schedules;
 import org.springframework.scheduling.support.CronExpression;
 
 /** Warns of lock options that make a {@link Scheduled} method run more or less often than intended. */
-final class ScheduledJobLockOptionWarnings {
+final class ScheduledJobWarnings {
 
     /** The date is arbitrary, but fixed, so that the warning does not depend on when the application starts. */
     private static final LocalDateTime CRON_SAMPLE_START = LocalDateTime.of(2024, 1, 1, 0, 0);
     private static final int CRON_SAMPLE_SIZE = 16;
 
-    private ScheduledJobLockOptionWarnings() {
+    private ScheduledJobWarnings() {
     }
 
     static boolean isScheduled(Method method) {

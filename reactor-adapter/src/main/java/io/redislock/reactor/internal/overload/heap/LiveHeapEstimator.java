@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
  * {@link PostGcUsageLiveHeapEstimator} takes two cycles to count new data. {@link LiveHeapForecast} reacts earlier, but
  * works only if the JVM has the module {@code jdk.management}.
  */
-final class SingleGenerationLiveHeapEstimator {
+final class LiveHeapEstimator {
 
     private record GcCycle(long number, long usedAtStart, long durationNanos) {
     }
@@ -27,7 +27,7 @@ final class SingleGenerationLiveHeapEstimator {
     private long cyclesSeen;
     private long lastReadingNanos = firstReadingNanos;
 
-    SingleGenerationLiveHeapEstimator(GarbageCollectorMXBean collector, MemoryPoolMXBean pool) {
+    LiveHeapEstimator(GarbageCollectorMXBean collector, MemoryPoolMXBean pool) {
         this.collector = collector;
         this.pool = pool;
         this.cyclesSeen = collector.getCollectionCount();

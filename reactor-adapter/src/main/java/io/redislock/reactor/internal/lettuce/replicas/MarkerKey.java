@@ -13,7 +13,7 @@ import reactor.core.publisher.Mono;
  *
  * @param needsAsking whether its Cluster slot is still being migrated to the server
  */
-record SameServerProofKey(String key, boolean needsAsking) {
+record MarkerKey(String key, boolean needsAsking) {
 
     private static final String INFIX = ":redislock-ack-";
     /** The expiry removes a marker whose deletion has failed. */
@@ -22,16 +22,16 @@ record SameServerProofKey(String key, boolean needsAsking) {
     private static final int MAX_KEY_CANDIDATES = 4096;
 
     /** The marker's slot may differ from the lock's if the lock's name has braces that do not form a hash tag. */
-    static SameServerProofKey inSlotOfLock(String lock, Predicate<String> isOnTheServer) {
-        return new SameServerProofKey(randomKey(lock) + (lock.contains("{") ? "" : "{" + lock + "}"),
+    static MarkerKey inSlotOfLock(String lock, Predicate<String> isOnTheServer) {
+        return new MarkerKey(randomKey(lock) + (lock.contains("{") ? "" : "{" + lock + "}"),
                 !isOnTheServer.test(lock));
     }
 
     /** This is for a lock whose slot is being migrated away, because the server accepts no new keys in that slot. */
-    static SameServerProofKey inAnySlotOfServer(String lock, Predicate<String> isOnTheServer) {
+    static MarkerKey inAnySlotOfServer(String lock, Predicate<String> isOnTheServer) {
         String untagged = lock.contains("{") ? lock.substring(0, lock.indexOf('{')) : lock;
         return Stream.generate(() -> randomKey(untagged)).limit(MAX_KEY_CANDIDATES).filter(isOnTheServer).findFirst()
-                .map(key -> new SameServerProofKey(key, false))
+                .map(key -> new MarkerKey(key, false))
                 .orElseGet(() -> inSlotOfLock(lock, isOnTheServer));
     }
 

@@ -8,7 +8,7 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Decides for {@link SentinelReplacedPrimaryDisconnector} whether a failover has replaced the server in use. Only a
+ * Decides for {@link OldPrimaryDisconnector} whether a failover has replaced the server in use. Only a
  * rise of the epoch counts as a failover, so a Sentinel that reports an old epoch or none causes no disconnect.
  *
  * <p>After a failover, an outdated Sentinel can direct the new connection back to the old primary. This class therefore
@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
  *     proxy, where the new primary appears to have the old primary's address.
  * </ul>
  */
-final class SentinelFailoverDisconnectPolicy {
+final class OldPrimaryPolicy {
 
     enum Decision {
         STAY,
@@ -49,7 +49,7 @@ final class SentinelFailoverDisconnectPolicy {
     private @Nullable SocketAddress avoidedAddress;
     private int disconnectsLeft;
 
-    SentinelFailoverDisconnectPolicy(int sentinelCount, long epoch) {
+    OldPrimaryPolicy(int sentinelCount, long epoch) {
         this.sentinelCount = sentinelCount;
         this.epoch = epoch;
     }

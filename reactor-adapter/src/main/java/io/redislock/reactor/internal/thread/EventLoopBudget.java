@@ -17,13 +17,13 @@ import org.jspecify.annotations.Nullable;
  * <p>The only other thread that reads the running key and the progress counter is a watchdog's. It tolerates slightly
  * outdated values, so the cheap {@code lazySet} is enough.
  */
-public final class ApplicationCodeLoopTimeBudget {
+public final class EventLoopBudget {
 
     private static final long BUDGET_NANOS = Duration.ofMillis(50).toNanos();
     /** A reset costs an extra task, so a total below this threshold carries over to the next iteration. */
     private static final long NEGLIGIBLE_NANOS = Duration.ofMillis(1).toNanos();
 
-    private static final ThreadLocal<@Nullable ApplicationCodeLoopTimeBudget> CURRENT = new ThreadLocal<>();
+    private static final ThreadLocal<@Nullable EventLoopBudget> CURRENT = new ThreadLocal<>();
 
     private final Thread thread = Thread.currentThread();
     private final Executor loop;
@@ -32,15 +32,15 @@ public final class ApplicationCodeLoopTimeBudget {
     private final AtomicReference<@Nullable String> runningKey = new AtomicReference<>();
     private final AtomicInteger progressCounter = new AtomicInteger();
 
-    private ApplicationCodeLoopTimeBudget(Executor loop) {
+    private EventLoopBudget(Executor loop) {
         this.loop = loop;
     }
 
     /** This must be called on the given event loop. */
-    public static ApplicationCodeLoopTimeBudget getOrCreateForEventLoop(Executor loop) {
-        ApplicationCodeLoopTimeBudget budget = CURRENT.get();
+    public static EventLoopBudget getOrCreateForEventLoop(Executor loop) {
+        EventLoopBudget budget = CURRENT.get();
         if (budget == null) {
-            budget = new ApplicationCodeLoopTimeBudget(loop);
+            budget = new EventLoopBudget(loop);
             CURRENT.set(budget);
         }
         return budget;
@@ -56,7 +56,7 @@ public final class ApplicationCodeLoopTimeBudget {
      * calls this method again, the inner code always runs, and its time counts as part of the outer code's.
      */
     static boolean tryRunWithinBudget(String key, Runnable code) {
-        ApplicationCodeLoopTimeBudget budget = CURRENT.get();
+        EventLoopBudget budget = CURRENT.get();
         if (budget == null || budget.lockKeyOfRunningCode() != null) {
             code.run();
         } else if (budget.usedNanos < BUDGET_NANOS) {

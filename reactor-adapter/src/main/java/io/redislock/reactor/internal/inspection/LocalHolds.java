@@ -17,14 +17,14 @@ import java.util.stream.Stream;
 import reactor.util.context.ContextView;
 
 /** Lists and revokes the leases of one {@code ReactiveRedisLocks}, and lets listeners look up their age. */
-public final class LocalHoldInspectorAndRevoker {
+public final class LocalHolds {
 
     private final LockTable table;
 
     /** A {@link HoldAgeListener} may refer to this function only weakly, so this field keeps it reachable. */
     private final Function<String, Duration> oldestHoldAgeByName = this::oldestHoldAge;
 
-    public LocalHoldInspectorAndRevoker(LockTable table) {
+    public LocalHolds(LockTable table) {
         this.table = table;
     }
 
@@ -35,7 +35,7 @@ public final class LocalHoldInspectorAndRevoker {
     }
 
     public List<LocalHold> listHolds() {
-        return heldLeases().map(LocalHoldInspectorAndRevoker::toLocalHold)
+        return heldLeases().map(LocalHolds::toLocalHold)
                 .sorted(Comparator.comparing(LocalHold::heldFor).reversed()).toList();
     }
 

@@ -15,7 +15,7 @@ import reactor.core.scheduler.Schedulers;
  * <p>The announcement is queued until the test's change has returned, because it runs the application's cancel
  * handlers, and the engine may notice the loss under a monitor.
  */
-public final class SameThreadLossNotifyingTimeSource implements TimeSource {
+public final class InMemoryTimeSource implements TimeSource {
 
     private final ReactorClock clock = new ReactorClock();
     private final ThreadLocal<@Nullable Queue<Runnable>> pendingAnnouncements = new ThreadLocal<>();

@@ -35,7 +35,7 @@ import reactor.core.publisher.Sinks;
  *
  * <p>One listener receives both confirmations and messages, so they are handled in the order in which Redis sent them.
  */
-final class DeliveryCheckedPubSubConnection extends RedisPubSubAdapter<String, String>
+final class CheckedPubSubConnection extends RedisPubSubAdapter<String, String>
         implements KeyChangeSubscriptions.ChannelCommands, RedisConnectionStateListener {
 
     private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(5);
@@ -61,7 +61,7 @@ final class DeliveryCheckedPubSubConnection extends RedisPubSubAdapter<String, S
     private volatile Sinks.Empty<Void> checkMessageReceived = Sinks.empty();
 
     /** @param senderId the payload of this process's messages, by which it tells them from those of other processes */
-    DeliveryCheckedPubSubConnection(StatefulRedisPubSubConnection<String, String> connection,
+    CheckedPubSubConnection(StatefulRedisPubSubConnection<String, String> connection,
             RedisReactiveCommands<String, String> mainCommands, PubSubDialect dialect, String senderId,
             String unusedKey, KeyWatcher watcher, Predicate<String> isKeyOnServer) {
         this.connection = connection;

@@ -22,7 +22,7 @@ import reactor.util.context.ContextView;
  * framework code alone. Application code or retry advice in between may need the errors for a fallback or a retry. Only
  * the call stack shows the difference.
  */
-final class BusyOrUnavailableErrorSuppressor {
+final class SkipIfBusyErrorFilter {
 
     private static final Pattern SCHEDULER_CLASS_NAME = Pattern.compile(".*\\.ScheduledAnnotationReactiveSupport.*");
     private static final Pattern FRAMEWORK_CLASS_NAME = Pattern.compile("(java|jdk|kotlinx?|reactor|io\\.micrometer"
@@ -35,8 +35,8 @@ final class BusyOrUnavailableErrorSuppressor {
     private final PerSubjectThrottle errorRateLimit = new PerSubjectThrottle(TimeSource.SYSTEM,
             Duration.ofMinutes(1), 1);
 
-    BusyOrUnavailableErrorSuppressor(Method method) {
-        this.scheduled = ScheduledJobLockOptionWarnings.isScheduled(method);
+    SkipIfBusyErrorFilter(Method method) {
+        this.scheduled = ScheduledJobWarnings.isScheduled(method);
     }
 
     /**
