@@ -76,7 +76,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.notes = new HolderNoteWriter(settings.instanceName(), store);
         this.leases = new LeaseServices(store, tokens, time, closing, signals, table, notes,
                 settings.fencingRetention());
-        this.engine = new EngineClockAndStatus(time, admission::spareCapacityForParallelAcquisitions,
+        this.engine = new EngineClockAndStatus(time, admission::spareParallelCapacity,
                 closing::mustRejectAcquisition);
         this.scheduler = settings.scheduler();
         this.keyPrefix = settings.keyPrefix();

@@ -47,7 +47,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
             if (locksToRelease != null) {
                 AtomicBoolean isFirstBusy = new AtomicBoolean(true);
                 waiter.setWaitingCallback(() ->
-                        checkSelfDeadlockAndReportWait(locksToRelease, multiKeyPart, isFirstBusy.getAndSet(false)));
+                        onKeyBusy(locksToRelease, multiKeyPart, isFirstBusy.getAndSet(false)));
             }
             WorkScope enclosing = call.enclosingRunningScope();
             if (enclosing == null) {
@@ -57,11 +57,11 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
                     .joinEnclosingLease(enclosing, context);
             Mono<RedisLock> lock = joined == null ? acquireOwnLease(multiKeyPart != null)
                     : emitUnlessClosing(joined, nested, context);
-            return nested ? lock : coordinateLeaderJobWithShutdown(lock, enclosing, multiKeyPart, context);
+            return nested ? lock : coordinateLeaderJob(lock, enclosing, multiKeyPart, context);
         });
     }
 
-    private void checkSelfDeadlockAndReportWait(UsingWhenLocksToRelease locksToRelease,
+    private void onKeyBusy(UsingWhenLocksToRelease locksToRelease,
             CallContext.@Nullable MultiKeyCallbacks multiKeyPart, boolean isFirstBusy) {
         locksToRelease.checkForSelfDeadlock(leaseServices, waiter.key(), isFirstBusy, engine.time().nanoTime());
         if (multiKeyPart != null) {
@@ -94,7 +94,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
      * so that the shutdown waits for it. If the shutdown rejects a job, the error is delayed until the term has ended,
      * because it would fail the leader's whole pipeline, and so cancel the jobs that are still running.
      */
-    private Mono<RedisLock> coordinateLeaderJobWithShutdown(Mono<RedisLock> lock, WorkScope term,
+    private Mono<RedisLock> coordinateLeaderJob(Mono<RedisLock> lock, WorkScope term,
             CallContext.@Nullable MultiKeyCallbacks multiKeyPart, ContextView context) {
         return lock.map(job -> ((LockHandle) job).asJobOfLeader()).onErrorResume(
                 error -> error instanceof LockUnavailableException && shutdown.mustRejectAcquisition(false), error -> {

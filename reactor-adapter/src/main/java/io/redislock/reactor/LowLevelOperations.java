@@ -72,7 +72,7 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
                                 .contextWrite(context)
                                 .subscribe(late -> releaseTaken(key, value, expiry, context));
                         // so that closing waits for the late reply
-                        closing.cleanUpWhenFailedCommandSettles(failure, () -> { });
+                        closing.cleanUpWhenSettled(failure, () -> { });
                         return Unavailable.unavailable(key, failure);
                     }));
         }
@@ -142,7 +142,7 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
     /** A cancel does not stop the release. */
     Mono<Boolean> release(LockKey key, String value) {
         if (ExpectedLockDeletionMarker.isAnyOwnerMarker(value)) {
-            return Mono.fromSupplier(() -> !closing.isClosed() && leases.tryDeleteCacheLockInBackground(key));
+            return Mono.fromSupplier(() -> !closing.isClosed() && leases.tryDeleteCacheLock(key));
         }
         return signals.publishOrReleaseIfCancelled(key, () -> new PlainSource<>(releasing(key, value), () -> { }));
     }

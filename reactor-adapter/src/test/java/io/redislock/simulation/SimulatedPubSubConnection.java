@@ -36,7 +36,7 @@ final class SimulatedPubSubConnection implements KeyChangeSubscriptions.ChannelC
     public void subscribe(String key) {
         toServer(() -> {
             world.history.command(instance, "subscribe", key, channels.add(key));
-            toClient(() -> subscriptions.markSubscribedAndReportChange(key));
+            toClient(() -> subscriptions.onSubscribed(key));
         });
     }
 

@@ -196,7 +196,7 @@ final class SimulatedStore implements LockStore, InFlightLimiterProvider, Proces
         return link.send("get", key, KEY_LIFETIME, redis -> redis.get(key))
                 .doOnNext(answer -> link.subscriptions()
                         .ifPresent(subscriptions ->
-                                subscriptions.subscribeOrUnsubscribeQueueNode(key, answer.reply())));
+                                subscriptions.onQueueNodeRead(key, answer.reply())));
     }
 
     @Override

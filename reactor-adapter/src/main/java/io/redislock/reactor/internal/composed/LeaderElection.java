@@ -120,22 +120,22 @@ public final class LeaderElection {
                 scope = work;
                 // This uses flatMap() because then() could drop the acquired lock when a cancellation races with it.
                 return startDelay.flatMap(now -> acquisition);
-            }).doOnNext(wonLock -> leaderLock = wonLock).onErrorResume(this::logAndPropagateElectionFailure);
+            }).doOnNext(wonLock -> leaderLock = wonLock).onErrorResume(this::onElectionFailed);
         }
 
         private boolean wasStartedWhileClosing() {
-            return scope != null && requireWorkScope().wasLeadershipRequestedWhileClosing();
+            return scope != null && requireWorkScope().wasRequestedWhileClosing();
         }
 
         private boolean isClosing() {
-            return scope != null && requireWorkScope().isShutdownRejectingAcquisitions();
+            return scope != null && requireWorkScope().isRejectedByShutdown();
         }
 
         /**
          * An election that starts while the locks are closing fails at once. Its error is delayed, so that a caller's
          * {@code retry()} does not become a busy loop.
          */
-        private Mono<RedisLock> logAndPropagateElectionFailure(Throwable failure) {
+        private Mono<RedisLock> onElectionFailed(Throwable failure) {
             if (failedElections == 0 && isElectionOrLeaseLost(failure) && !isEndedByClosing(failure)) {
                 LOG.warn("The election for {} failed and is retried: {}", WireText.shown(key),
                         failure instanceof LockUnavailableException ? "locks are unavailable" : failure.getMessage());

@@ -50,7 +50,7 @@ import reactor.util.context.ContextView;
  * </pre>
  *
  * <p>The call requests the keys one at a time if it has too little time left for a conflict ({@link WaitBudget}), or if
- * the process is under high load ({@code AdmissionControl.spareCapacityForParallelAcquisitions}).
+ * the process is under high load ({@code AdmissionControl.spareParallelCapacity}).
  *
  * <p>Three things can go wrong before all keys are held:
  * <ul>

@@ -165,7 +165,7 @@ public final class UsingWhenLocksToRelease {
     }
 
     private void warnOrAbortOnSelfDeadlock(TrackedLock blocking, String key, boolean isFirstBusy, long nowNanos) {
-        Duration blockingTime = measureSelfDeadlockDuration(blocking, nowNanos);
+        Duration blockingTime = measureBlockingTime(blocking, nowNanos);
         if (isFirstBusy && blockingTime.compareTo(blocking.grant.options().expiry()) >= 0) {
             abortAcquisition.accept(Mono.error(() ->
                     new IllegalStateException("RedisLock.usingWhen has given up and released "
@@ -178,7 +178,7 @@ public final class UsingWhenLocksToRelease {
         }
     }
 
-    private synchronized Duration measureSelfDeadlockDuration(TrackedLock blocking, long nowNanos) {
+    private synchronized Duration measureBlockingTime(TrackedLock blocking, long nowNanos) {
         if (blocking.blockingSinceNanos == null) {
             blocking.blockingSinceNanos = nowNanos;
         }

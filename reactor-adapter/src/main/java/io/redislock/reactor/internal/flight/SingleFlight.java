@@ -39,11 +39,11 @@ public final class SingleFlight {
     public static <T> Mono<T> createCoalescedCall(SingleFlightRegistry flightRegistry, LockKey key,
             ReactiveRedisLocks locks, LockOptions options,
             Mono<T> lookup, Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
-        ValueLookupAndComputation<T> loader = validateAndBundleLoaderArguments(locks, key.name(), options, lookup,
+        ValueLookupAndComputation<T> loader = createLoader(locks, key.name(), options, lookup,
                 compute);
         // This only validates the options. An unsupported one would otherwise stay hidden until a lookup misses.
         locks.acquireOrFail(key.name(), options);
-        return callWithDecoratorHooksFromContext(hooks ->
+        return callWithHooks(hooks ->
                 flightRegistry.lookUpOrJoinFlight(loader, (callOptions, work) -> Mono.defer(() -> GuardedWork.one(
                         hooks.decorateAcquisition.apply(locks.acquireOrFail(key.name(), callOptions.aroundWork())),
                         callOptions, work))
@@ -52,14 +52,14 @@ public final class SingleFlight {
 
     public static <T> Mono<T> createIndependentCall(ReactiveRedisLocks locks, String key, LockOptions options,
             Mono<T> lookup, Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
-        ValueLookupAndComputation<T> loader = validateAndBundleLoaderArguments(locks, key, options, lookup, compute);
+        ValueLookupAndComputation<T> loader = createLoader(locks, key, options, lookup, compute);
         LockOptions callOptions = options.finishOnCancel();
         Function<RedisLock, Mono<T>> work = lock -> loader.lookUpOrCompute(lock, () -> true);
         // withLock and acquireOrFail are called now, on the caller's thread, and not on subscription. A decorator of
         // the locks may read a thread-local in those methods, for example to add the tenant to the key.
         Mono<T> plain = locks.withLock(key, callOptions, work);
         Mono<RedisLock> acquisition = locks.acquireOrFail(key, callOptions.aroundWork());
-        return callWithDecoratorHooksFromContext(hooks -> {
+        return callWithHooks(hooks -> {
             Mono<RedisLock> wrapped = hooks.decorateAcquisition.apply(acquisition);
             return loader.lookUpOrElse((wrapped == acquisition ? plain : GuardedWork.one(wrapped, callOptions, work))
                     .contextWrite(hooks.detachContext).onErrorResume(LockNotAcquiredException.class,
@@ -87,12 +87,12 @@ public final class SingleFlight {
     }
 
     /** Takes the hooks out of the context, or a nested {@code singleFlight} would apply them too. */
-    private static <T> Mono<T> callWithDecoratorHooksFromContext(Function<LocksDecoratorHooks, Mono<T>> call) {
+    private static <T> Mono<T> callWithHooks(Function<LocksDecoratorHooks, Mono<T>> call) {
         return Mono.deferContextual(context -> call.apply(LocksDecoratorHooks.of(context))
                 .contextWrite(inner -> CallContext.withoutUsingWhenOwnership(inner.delete(LocksDecoratorHooks.class))));
     }
 
-    private static <T> ValueLookupAndComputation<T> validateAndBundleLoaderArguments(ReactiveRedisLocks locks,
+    private static <T> ValueLookupAndComputation<T> createLoader(ReactiveRedisLocks locks,
             String key,
             LockOptions options, Mono<T> lookup, Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
         Objects.requireNonNull(options, "options");

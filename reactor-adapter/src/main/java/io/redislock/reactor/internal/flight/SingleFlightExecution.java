@@ -65,7 +65,7 @@ final class SingleFlightExecution<T> {
         boolean nested = firstCaller.isCalledFromLockedWork();
         acquireAndLoad(loader.options(), CallContext.withoutEnclosingWork(firstCaller.context(), nested), failure -> {
             if (failure instanceof LockNotAcquiredException && lock == null) {
-                dismissCallersAndReacquireForRest(firstCaller::equals, caller -> loader.lookUpOrFail(failure));
+                dismissAndReacquire(firstCaller::equals, caller -> loader.lookUpOrFail(failure));
             } else {
                 failCallersOrRetryForNested(failure, nested);
             }
@@ -132,7 +132,7 @@ final class SingleFlightExecution<T> {
      */
     private void failCallersOrRetryForNested(Throwable failure, boolean nested) {
         if (failure instanceof LockUnavailableException && lock == null && !nested) {
-            dismissCallersAndReacquireForRest(caller -> !caller.isCalledFromLockedWork(), errorPerCaller(failure));
+            dismissAndReacquire(caller -> !caller.isCalledFromLockedWork(), errorPerCaller(failure));
         } else {
             failAllCallers(failure);
         }
@@ -142,7 +142,7 @@ final class SingleFlightExecution<T> {
      * Ends the wait of the affected callers, which always include the first, and acquires again for the rest. That
      * acquisition has no time limit, because each remaining caller has its own timer.
      */
-    private void dismissCallersAndReacquireForRest(Predicate<FlightCaller<T>> affected,
+    private void dismissAndReacquire(Predicate<FlightCaller<T>> affected,
             Function<FlightCaller<T>, Mono<T>> outcome) {
         copyCallers().stream().filter(affected).forEach(caller -> removeAndFinishCaller(caller, outcome.apply(caller)));
         boolean nested = copyCallers().stream().anyMatch(FlightCaller::isCalledFromLockedWork);
@@ -160,18 +160,18 @@ final class SingleFlightExecution<T> {
     }
 
     private void removeCancelledCaller(FlightCaller<T> caller) {
-        if (removeCallerCancellingUnwantedLoad(caller)) {
+        if (tryRemoveCaller(caller)) {
             caller.disposeWaitResources();
         }
     }
 
     private void removeAndFinishCaller(FlightCaller<T> caller, Mono<T> outcome) {
-        if (removeCallerCancellingUnwantedLoad(caller)) {
+        if (tryRemoveCaller(caller)) {
             caller.finishWith(outcome);
         }
     }
 
-    private boolean removeCallerCancellingUnwantedLoad(FlightCaller<T> caller) {
+    private boolean tryRemoveCaller(FlightCaller<T> caller) {
         synchronized (this) {
             if (!callers.remove(caller)) {
                 return false;

@@ -48,7 +48,7 @@ public final class SingleFlightRegistry {
             boolean nested = CallContext.of(context).isInsideRunningWork();
             return loader.lookUpOrElse(Mono.defer(() -> isKeyHeldByEnclosingWork(enclosing, key)
                     ? loader.selfDeadlockError()
-                    : joinOrStartFlightUnlessClosing(loader, lockRunner, key, nested)
+                    : awaitFlight(loader, lockRunner, key, nested)
                             .onErrorResume(failure -> isRejectedByClosing(failure, nested),
                             rejection -> nested || enclosing == null ? Mono.error(rejection)
                                     : UsingWhenLocksToRelease.abortEnclosingAcquisitionsNow(context,
@@ -66,7 +66,7 @@ public final class SingleFlightRegistry {
         return failure instanceof LockUnavailableException && shutdown.mustRejectAcquisition(nested);
     }
 
-    private <T> Mono<T> joinOrStartFlightUnlessClosing(ValueLookupAndComputation<T> loader,
+    private <T> Mono<T> awaitFlight(ValueLookupAndComputation<T> loader,
             ValueLookupAndComputation.LockRunner<T> lockRunner, LockKey key, boolean nested) {
         if (shutdown.mustRejectAcquisition(nested)) {
             return Mono.error(Unavailable.closed(key));

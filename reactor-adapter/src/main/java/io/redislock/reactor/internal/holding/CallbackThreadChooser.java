@@ -74,7 +74,7 @@ public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler schedul
 
     public void deliverOnOtherThread(Runnable result) {
         // The waiting result counts toward maxPending, so that new calls are refused when results pile up.
-        AdmissionControl.PendingCallCategory slot = admission.countUndeliveredResultAsPending();
+        AdmissionControl.PendingCallCategory slot = admission.countUndeliveredResult();
         runOnOtherThread(() -> {
             admission.releaseSlot(slot);
             result.run();

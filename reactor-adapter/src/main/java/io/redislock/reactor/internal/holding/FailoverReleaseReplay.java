@@ -77,7 +77,7 @@ final class FailoverReleaseReplay {
 
     /** A new pass replaces the server's running one, so that repeated reconnects do not multiply the load. */
     void startReplay(Predicate<String> keysOnTheWire) {
-        servers.values().stream().filter(server -> server.releases.tryMarkReleasesDueForCheck(keysOnTheWire))
+        servers.values().stream().filter(server -> server.releases.tryMarkDue(keysOnTheWire))
                 .forEach(ServerReplay::startPass);
     }
 
@@ -100,7 +100,7 @@ final class FailoverReleaseReplay {
         if (existing != null) {
             return existing;
         }
-        added.scheduleCleanupOfOldReleases();
+        added.scheduleSweep();
         return added;
     }
 
@@ -154,14 +154,14 @@ final class FailoverReleaseReplay {
         }
 
         void startPass() {
-            pacer.forgetEarlierSuccessfulReads();
+            pacer.onPassStarted();
             runningPass.update(clock.delay(Duration.ZERO)
-                    .expand(tick -> replayNextKeysAndEmitDelay().flatMap(clock::delay))
+                    .expand(tick -> replayNextRound().flatMap(clock::delay))
                     .subscribe());
         }
 
         /** Emits the delay before the next round, or completes empty if no key was left to read. */
-        private Mono<Duration> replayNextKeysAndEmitDelay() {
+        private Mono<Duration> replayNextRound() {
             KeyBatchToCheck round = releases.nextKeysToCheck(pacer.beginRoundAndGetKeyLimit());
             if (round.releasesByKey().isEmpty()) {
                 return Mono.empty();
@@ -177,12 +177,12 @@ final class FailoverReleaseReplay {
                     .then(Mono.fromSupplier(pacer::endRoundAndGetDelay));
         }
 
-        void scheduleCleanupOfOldReleases() {
+        void scheduleSweep() {
             sweepTimer.replace(clock.schedule(() -> {
                 if (shutdown.isTerminated() || releases.sweepAndCloseIfEmpty()) {
                     dispose();
                 } else {
-                    scheduleCleanupOfOldReleases();
+                    scheduleSweep();
                 }
             }, SWEEP_INTERVAL));
         }

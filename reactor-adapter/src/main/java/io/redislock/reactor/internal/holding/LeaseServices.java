@@ -84,7 +84,7 @@ public final class LeaseServices {
     }
 
     /** See {@link CacheEvictionLoadLockDeleter#trySubmitDeletion}. */
-    public boolean tryDeleteCacheLockInBackground(LockKey key) {
+    public boolean tryDeleteCacheLock(LockKey key) {
         return evictor.trySubmitDeletion(key);
     }
 

@@ -172,7 +172,7 @@ final class RecentReleasesForReplay {
     }
 
     /** Begins a new pass. Returns false, and changes nothing, if no release matches. */
-    synchronized boolean tryMarkReleasesDueForCheck(Predicate<String> keysOnTheWire) {
+    synchronized boolean tryMarkDue(Predicate<String> keysOnTheWire) {
         List<Entry> affected = entries.stream().filter(entry -> keysOnTheWire.test(entry.key.onTheWire())).toList();
         if (affected.isEmpty()) {
             return false;
@@ -189,11 +189,11 @@ final class RecentReleasesForReplay {
      * release is left to check.
      */
     synchronized KeyBatchToCheck nextKeysToCheck(int maxKeys) {
-        KeyBatchToCheck next = collectDueKeysBeforePosition(cursor, maxKeys);
-        return next.releasesByKey.isEmpty() ? collectDueKeysBeforePosition(CURSOR_START, maxKeys) : next;
+        KeyBatchToCheck next = dueKeysBefore(cursor, maxKeys);
+        return next.releasesByKey.isEmpty() ? dueKeysBefore(CURSOR_START, maxKeys) : next;
     }
 
-    private KeyBatchToCheck collectDueKeysBeforePosition(long start, int maxKeys) {
+    private KeyBatchToCheck dueKeysBefore(long start, int maxKeys) {
         long now = clock.nanoTime();
         Map<LockKey, List<Entry>> keys = new LinkedHashMap<>();
         long end = start;

@@ -48,7 +48,7 @@ final class ReleaseReplayPacer {
         return rateLimit == RateLimitCertainty.CONFIRMED;
     }
 
-    synchronized void forgetEarlierSuccessfulReads() {
+    synchronized void onPassStarted() {
         anyKeyChecked = false;
     }
 

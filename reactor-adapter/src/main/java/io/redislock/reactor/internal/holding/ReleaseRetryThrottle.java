@@ -86,7 +86,7 @@ final class ReleaseRetryThrottle {
         this.shutdown = shutdown;
     }
 
-    synchronized RetryQueue assignRetryQueueAfterRejection(Object server, String error) {
+    synchronized RetryQueue queueAfterRejection(Object server, String error) {
         RetryQueueKey cause = new RetryQueueKey(server, NUMBERS.matcher(error).replaceAll(""));
         boolean fits = queues.size() < MAX_QUEUES || queues.containsKey(cause);
         RetryQueue retryQueue =
@@ -98,7 +98,7 @@ final class ReleaseRetryThrottle {
     private RetryQueue createQueue(RetryQueueKey cause) {
         RetryQueue retryQueue = new RetryQueue(cause);
         hasQueues = true;
-        clock.schedule(retryQueue::dispatchNextAndRescheduleOrRetire, PAUSE_AFTER_REJECTION);
+        clock.schedule(retryQueue::onPauseEnded, PAUSE_AFTER_REJECTION);
         return retryQueue;
     }
 
@@ -112,11 +112,11 @@ final class ReleaseRetryThrottle {
                 .findFirst().orElse(null);
     }
 
-    void creditQueuesForUnthrottledRelease(Object server) {
+    void onUnthrottledRelease(Object server) {
         if (hasQueues) {
             synchronized (this) {
                 queues.values().stream().filter(retryQueue -> retryQueue.cause.server.equals(server))
-                        .forEach(RetryQueue::addCreditAndDispatchIfEarned);
+                        .forEach(RetryQueue::addCredit);
             }
         }
     }
@@ -171,15 +171,15 @@ final class ReleaseRetryThrottle {
             }
         }
 
-        private void addCreditAndDispatchIfEarned() {
+        private void addCredit() {
             if (++unthrottledReleases % HOLDER_RELEASES_PER_TOKEN == 0) {
                 dispatchNextRelease();
             }
         }
 
-        private void dispatchNextAndRescheduleOrRetire() {
+        private void onPauseEnded() {
             synchronized (ReleaseRetryThrottle.this) {
-                waitingByPriority.values().forEach(this::dequeueAndDispatchFutileReleases);
+                waitingByPriority.values().forEach(this::dispatchFutileReleases);
                 dispatchNextRelease();
                 if (hasSpareToken && (shutdown.isTerminated()
                         || clock.nanoTime() - lastUsedNanos > EMPTY_QUEUE_RETENTION.toNanos())) {
@@ -187,13 +187,13 @@ final class ReleaseRetryThrottle {
                     hasQueues = !queues.isEmpty();
                 } else {
                     boolean mayUseWholeLimit = state == QueueSendRateMode.RATE_LIMITED && shutdown.isClosed();
-                    clock.schedule(this::dispatchNextAndRescheduleOrRetire, mayUseWholeLimit ? PAUSE_AFTER_SUCCESS
+                    clock.schedule(this::onPauseEnded, mayUseWholeLimit ? PAUSE_AFTER_SUCCESS
                             : pause);
                 }
             }
         }
 
-        private void dequeueAndDispatchFutileReleases(Queue<ThrottledRelease> queue) {
+        private void dispatchFutileReleases(Queue<ThrottledRelease> queue) {
             while (!queue.isEmpty() && queue.element().shouldGiveUp()) {
                 dispatchOnTimer(queue.remove());
             }

@@ -285,7 +285,7 @@ public final class ReleaseSender {
             if (queue != null) {
                 queue.speedUpAfterSuccess(answer.reply() == OwnedReply.DONE);
             } else if (reason == Reason.HOLDER) {
-                throttle.creditQueuesForUnthrottledRelease(store.serverOf(owned.key()));
+                throttle.onUnthrottledRelease(store.serverOf(owned.key()));
             }
             replay.recordRelease(owned, startNanos + keyRetention.toNanos(), startNanos + maxKeyLifetime.toNanos());
             signals.outages().onSuccess(CallKind.RENEW_OR_RELEASE, owned.key().name());
@@ -305,7 +305,7 @@ public final class ReleaseSender {
             }
             Throwable errorReply = storeFailure.isTimeout() ? null : storeFailure.getCause();
             retryQueue = errorReply == null ? null
-                    : throttle.assignRetryQueueAfterRejection(store.serverOf(owned.key()),
+                    : throttle.queueAfterRejection(store.serverOf(owned.key()),
                             String.valueOf(errorReply.getMessage()));
             earlierCopyMayHaveRun |= storeFailure.outcomeUnknown();
             storeFailure.lateReply().subscribe(late -> onNext(new Answer<>((OwnedReply) late.reply(), late.resent())));

@@ -108,13 +108,13 @@ final class SharedKeyCommandBatcher {
 
     Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout) {
         return !isBatched(key) ? store.release(key, value, timeout) : addToBatch(key,
-                describeLeaseChangeForBatch(ReleaseOrExtensionKind.RELEASE, value, Duration.ZERO), timeout, true,
+                leaseChange(ReleaseOrExtensionKind.RELEASE, value, Duration.ZERO), timeout, true,
                 () -> store.release(key, value, timeout));
     }
 
     Mono<Answer<OwnedReply>> extend(LockKey key, String value, Duration expiry, Duration timeout) {
         return !isBatched(key) ? store.extend(key, value, expiry, timeout) : addToBatch(key,
-                describeLeaseChangeForBatch(ReleaseOrExtensionKind.EXTEND, value, expiry), timeout, true,
+                leaseChange(ReleaseOrExtensionKind.EXTEND, value, expiry), timeout, true,
                 () -> store.extend(key, value, expiry, timeout));
     }
 
@@ -122,7 +122,7 @@ final class SharedKeyCommandBatcher {
             Duration timeout) {
         Supplier<Mono<Answer<OwnedReply>>> unbatched = () -> store.prolong(key, value, expiry, fencing, timeout);
         return isBatched(key)
-                ? addToBatch(key, describeLeaseChangeForBatch(ReleaseOrExtensionKind.PROLONG, value, expiry),
+                ? addToBatch(key, leaseChange(ReleaseOrExtensionKind.PROLONG, value, expiry),
                         timeout, false, unbatched)
                 : unbatched.get();
     }
@@ -131,7 +131,7 @@ final class SharedKeyCommandBatcher {
         return key.sharing().isShared() && store.batches() != null;
     }
 
-    private static SharedKeyBatch describeLeaseChangeForBatch(ReleaseOrExtensionKind operation, String value,
+    private static SharedKeyBatch leaseChange(ReleaseOrExtensionKind operation, String value,
             Duration expiry) {
         return new SharedKeyBatch(List.of(new ReleaseOrExtension(operation, value, expiry)), List.of(), Duration.ZERO);
     }

@@ -47,7 +47,7 @@ public final class ShutdownPhaseTracker {
      * Runs a cleanup, such as the release after a timed-out attempt, once it can no longer overtake the failed command.
      * Closing waits for it. If the command is known to have had no effect, the cleanup is skipped.
      */
-    public void cleanUpWhenFailedCommandSettles(StoreFailure failure, Runnable action) {
+    public void cleanUpWhenSettled(StoreFailure failure, Runnable action) {
         Runnable done = failure.outcomeUnknown() ? delayClose()::markDone : () -> { };
         failure.over().subscribe(null, null, () -> {
             action.run();

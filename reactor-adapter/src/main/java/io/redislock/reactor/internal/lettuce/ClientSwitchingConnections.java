@@ -106,7 +106,7 @@ final class ClientSwitchingConnections implements Connections {
                 .subscribe(origin -> {
             CurrentClientRoute current = route;
             if (current.client != null && current.client != origin) {
-                parkCommandsAndScheduleReconnect(current, null);
+                switchClient(current, null);
             }
         });
     }
@@ -118,7 +118,7 @@ final class ClientSwitchingConnections implements Connections {
 
     private Connections currentConnections() {
         CurrentClientRoute current = route;
-        return (current.clientShutDown.getAsBoolean() ? parkCommandsAndScheduleReconnect(current, null) : current)
+        return (current.clientShutDown.getAsBoolean() ? switchClient(current, null) : current)
                 .connections;
     }
 
@@ -127,7 +127,7 @@ final class ClientSwitchingConnections implements Connections {
      *
      * @param client {@code null} to wait for the application to supply one
      */
-    private synchronized CurrentClientRoute parkCommandsAndScheduleReconnect(CurrentClientRoute old,
+    private synchronized CurrentClientRoute switchClient(CurrentClientRoute old,
             @Nullable AbstractRedisClient client) {
         if (closed || route != old) {
             return route;
@@ -162,7 +162,7 @@ final class ClientSwitchingConnections implements Connections {
                 .retryWhen(Retry.from(failures -> failures.concatMap(failed ->
                         TimeSource.SYSTEM.delay(failed.failure() instanceof ConnectFailures.NoClientException
                                 ? RETRY_DELAY : GRACE_PERIOD))))
-                .doOnNext(origin -> parkCommandsAndScheduleReconnect(waiting, origin));
+                .doOnNext(origin -> switchClient(waiting, origin));
     }
 
     private Mono<?> connectWithRetries(CurrentClientRoute next, AbstractRedisClient origin) {

@@ -66,7 +66,7 @@ record LettuceQueueStore(Connections connections, String lockKey, @Nullable PubS
         return untracked == null ? read
                 : read.doOnNext(answer -> untracked.subscriptionsFor(lockKey)
                         .ifPresent(subscriptions ->
-                                subscriptions.subscribeOrUnsubscribeQueueNode(node, answer.reply())));
+                                subscriptions.onQueueNodeRead(node, answer.reply())));
     }
 
     @Override

@@ -44,10 +44,10 @@ record PubSubNotifyingCommandRunner(Connections connections) {
         return call.apply(request)
                 .doOnNext(accepted -> pubSub.onPublishingScriptAccepted())
                 .onErrorResume(StoreFailure.class,
-                        failure -> !pubSub.isPossiblePublishingScriptRejection(failure.getCause())
+                        failure -> !pubSub.mayForbidPublishing(failure.getCause())
                         ? Mono.error(failure)
                         : fallBackAndMarkIfResent(failure, withoutPublishing)
-                                .doOnNext(accepted -> pubSub.stopPublishingAndDropConnection(failure)));
+                                .doOnNext(accepted -> pubSub.onPublishingRejected(failure)));
     }
 
     /**

@@ -12,11 +12,11 @@ public record TokenRedraw(OwnerTokens tokens) implements RedisConnectionStateLis
 
     public void opened(StatefulRedisConnection<String, String> connection) {
         connection.addListener(this);
-        LibraryThreads.internalBlockingTaskScheduler().schedule(tokens::redraw);
+        LibraryThreads.blockingTaskScheduler().schedule(tokens::redraw);
     }
 
     @Override
     public void onRedisConnected(RedisChannelHandler<?, ?> connection, SocketAddress socketAddress) {
-        LibraryThreads.internalBlockingTaskScheduler().schedule(tokens::redraw);
+        LibraryThreads.blockingTaskScheduler().schedule(tokens::redraw);
     }
 }

@@ -132,13 +132,13 @@ public final class AdmissionControl {
     }
 
     /** Returns how many keys a call may request in parallel without crowding out other callers; may be negative. */
-    public synchronized long spareCapacityForParallelAcquisitions() {
+    public synchronized long spareParallelCapacity() {
         return Math.min(pendingLimit / 2 - pendingCalls,
                 MAX_RESERVE_SIZE - usedSlots[PendingCallCategory.FIRST_OF_KEY.ordinal()]);
     }
 
     /** Counts a finished call while its result waits for a thread to deliver it, even beyond the limit. */
-    public synchronized PendingCallCategory countUndeliveredResultAsPending() {
+    public synchronized PendingCallCategory countUndeliveredResult() {
         usedSlots[PendingCallCategory.UNDELIVERED_RESULT.ordinal()]++;
         pendingCalls++;
         return PendingCallCategory.UNDELIVERED_RESULT;

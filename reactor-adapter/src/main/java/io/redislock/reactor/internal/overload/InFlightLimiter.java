@@ -164,7 +164,7 @@ public final class InFlightLimiter {
     private void markInFlight(QueuedCommand command, long now) {
         command.stateEnteredNanos = now;
         command.inFlight = true;
-        inFlightLimit.trackPeakAndShrinkIfUnderused(++inFlight, now);
+        inFlightLimit.shrinkIfUnderused(++inFlight, now);
         if (commandInLastSlot == null && inFlight >= inFlightLimit.limit()) {
             commandInLastSlot = command;
         }
@@ -181,7 +181,7 @@ public final class InFlightLimiter {
             long now = time.nanoTime();
             if (measuresLatency) {
                 // A command that failed before it was written skips this block: it says nothing about the server.
-                deprioritizeQueuedCommandsAfterOutage(stallClock.currentStallNanos(), now);
+                demoteOutageBacklog(stallClock.currentStallNanos(), now);
                 stallClock.endCurrentStall(now);
                 inFlightLimit.adjustToReplyLatency(now - command.stateEnteredNanos, command == commandInLastSlot,
                         command.timeoutNanos);
@@ -206,7 +206,7 @@ public final class InFlightLimiter {
         refusals.run();
     }
 
-    private void deprioritizeQueuedCommandsAfterOutage(long silenceNanos, long now) {
+    private void demoteOutageBacklog(long silenceNanos, long now) {
         for (QueuedCommand command = ordinaryQueue.first(); command != null && command.timeoutNanos < silenceNanos;
                 command = ordinaryQueue.first()) {
             ordinaryQueue.remove(command);

@@ -112,7 +112,7 @@ public final class CrossProcessContentionState {
     }
 
     /** Records an acquisition by the attempt that began at {@code attemptNanos}, and normally starts a time slice. */
-    public void recordAcquisitionAndStartTimeSlice(boolean queued, long attemptNanos, boolean withRoomLeft, long now) {
+    public void recordAcquisition(boolean queued, long attemptNanos, boolean withRoomLeft, long now) {
         if (rivalSeenSinceGrant) {
             lastContendedGrantNanos = now;
         } else if (queued && now - lastContendedGrantNanos > RETENTION_NANOS) {

@@ -82,7 +82,7 @@ public final class CrossProcessQueueManager {
      * If both nodes wait for a semaphore, the higher rank may overtake: while 3 permits are taken, a limit of 5 leaves
      * room, but a limit of 3 does not.
      */
-    static boolean canOvertakeWithHigherPermitLimit(String id, String predecessorId) {
+    static boolean canOvertake(String id, String predecessorId) {
         return permitLimitOfNode(predecessorId) > 0 && permitLimitOfNode(id) > permitLimitOfNode(predecessorId);
     }
 

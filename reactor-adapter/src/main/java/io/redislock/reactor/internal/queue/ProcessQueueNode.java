@@ -98,10 +98,10 @@ public final class ProcessQueueNode {
                 .map(both -> both.getT2().reply().filter(previousTail -> !both.getT2().resent()))
                 .doOnError(queues::backOffFromQueueing)
                 .onErrorReturn(Optional.empty())
-                .subscribe(previousTail -> startRenewingAndWatchPredecessor(previousTail.orElse(null)));
+                .subscribe(previousTail -> onJoined(previousTail.orElse(null)));
     }
 
-    private void startRenewingAndWatchPredecessor(@Nullable String previousTail) {
+    private void onJoined(@Nullable String previousTail) {
         lastJoinerWasLocal = previousTail != null && !queues.isNodeOfOtherProcess(previousTail);
         if (previousTail != null && !lastJoinerWasLocal) {
             onRivalSeen.run();
@@ -154,19 +154,19 @@ public final class ProcessQueueNode {
             }
             reading = true;
         }
-        if (CrossProcessQueueManager.canOvertakeWithHigherPermitLimit(id, predecessorId)) {
-            updatePositionFromPredecessorValue(PASSED);
+        if (CrossProcessQueueManager.canOvertake(id, predecessorId)) {
+            updatePosition(PASSED);
             return;
         }
         String predecessorKey = CrossProcessQueueManager.nodeKey(key, predecessorId);
         store.readAndWatchNode(predecessorKey).flatMap(result -> {
-            updatePositionFromPredecessorValue(result.reply().orElse(PASSED));
+            updatePosition(result.reply().orElse(PASSED));
             // Write an absent key once, with a short expiry, so that tracking forgets it.
             return result.reply().isPresent() ? Mono.empty() : store.getAndSet(predecessorKey, PASSED);
         }).subscribe(null, this::suspendQueueingAndAssumeFirst);
     }
 
-    private void updatePositionFromPredecessorValue(String nodeValue) {
+    private void updatePosition(String nodeValue) {
         boolean predecessorWaits = nodeValue.equals(WAITING);
         boolean first;
         boolean readAgain;

@@ -29,7 +29,7 @@ import reactor.core.Disposables;
 public final class KeyChangeSubscriptions {
 
     /**
-     * The outcome of each command must be reported to {@link #markSubscribedAndReportChange}, {@link #onUnsubscribed}
+     * The outcome of each command must be reported to {@link #onSubscribed}, {@link #onUnsubscribed}
      * or {@link #forgetFailedSubscription}.
      */
     public interface ChannelCommands {
@@ -117,7 +117,7 @@ public final class KeyChangeSubscriptions {
      * Follows another process's node in the queue, given the value just read from it. That process publishes when it
      * leaves the queue, so no further message will come once it has stopped waiting.
      */
-    public void subscribeOrUnsubscribeQueueNode(String node, Optional<String> value) {
+    public void onQueueNodeRead(String node, Optional<String> value) {
         if (value.filter(ProcessQueueStore.WAITING::equals).isPresent()) {
             subscribeOrRefresh(node);
         } else {
@@ -142,7 +142,7 @@ public final class KeyChangeSubscriptions {
         }
     }
 
-    public void markSubscribedAndReportChange(String key) {
+    public void onSubscribed(String key) {
         // A message may have been missed before Redis confirmed the subscription.
         if (tryTransition(key, State.SUBSCRIBING, State.SUBSCRIBED)) {
             watcher.changed(key);

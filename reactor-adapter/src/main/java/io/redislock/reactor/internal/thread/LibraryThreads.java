@@ -63,7 +63,7 @@ public final class LibraryThreads implements InlineOrOffloadExecutor {
     }
 
     /** Returns the scheduler for the library's own short tasks that may block, such as the steps of connecting. */
-    public static Scheduler internalBlockingTaskScheduler() {
+    public static Scheduler blockingTaskScheduler() {
         return INSTANCE.connectScheduler;
     }
 

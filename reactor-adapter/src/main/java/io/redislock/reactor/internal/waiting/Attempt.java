@@ -124,7 +124,7 @@ final class Attempt extends QueuedCommand implements CoreSubscriber<Answer<Acqui
     /** Releases the key that it may have acquired although it failed. */
     void cleanUpAfter(Throwable failure) {
         if (failure instanceof StoreFailure store) {
-            entry.environment.shutdown().cleanUpWhenFailedCommandSettles(store, this::releaseAll);
+            entry.environment.shutdown().cleanUpWhenSettled(store, this::releaseAll);
         }
     }
 

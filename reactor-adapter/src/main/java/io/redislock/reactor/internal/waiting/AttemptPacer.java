@@ -81,7 +81,7 @@ final class AttemptPacer {
      * Without tracking, this process must poll to notice a release. The first waiter may have a long retry delay, so
      * the waiters behind it request polls too, which count as retries that are due for the first.
      */
-    void requestPollUnlessRecentlyAttempted(Duration retryDelay, long now) {
+    void requestPollIfDue(Duration retryDelay, long now) {
         pollDue |= now - lastAttemptNanos >= retryDelay.toNanos();
     }
 

@@ -81,8 +81,8 @@ final class AttemptTracker {
     }
 
     /** The waiters' command timeouts keep running. If every repetition restarted them, a waiter could retry forever. */
-    void scheduleRepeatWithoutRestartingTimeouts(long now, long atNanos) {
-        silentSinceNanos = timeoutStartExcludingLocalDelayNanos(now);
+    void repeatWithinTimeouts(long now, long atNanos) {
+        silentSinceNanos = timeoutStartNanos(now);
         state = State.MUST_REPEAT;
         attempt = null;
         nextTimeoutCheckNanos = now;
@@ -103,7 +103,7 @@ final class AttemptTracker {
      * The command timeouts should detect a slow Redis, not a busy process. So their start is postponed by any time that
      * the attempt spent queued in this process while Redis was replying promptly.
      */
-    private long timeoutStartExcludingLocalDelayNanos(long now) {
+    private long timeoutStartNanos(long now) {
         return silentSinceNanos + (attempt == null ? 0 : attempt.localDelayNanos(now));
     }
 
@@ -127,7 +127,7 @@ final class AttemptTracker {
             return List.of();
         }
         List<Waiter> timedOut = new ArrayList<>();
-        long sinceNanos = timeoutStartExcludingLocalDelayNanos(now);
+        long sinceNanos = timeoutStartNanos(now);
         nextTimeoutCheckNanos = Nanos.NEVER;
         for (Waiter waiter : waiters.all()) {
             long limitNanos = waiter.timesOutNanos(sinceNanos);

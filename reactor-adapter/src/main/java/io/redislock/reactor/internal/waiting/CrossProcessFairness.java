@@ -144,16 +144,16 @@ final class CrossProcessFairness {
         }
     }
 
-    void recordAcquisitionAndLeaveQueue(Waiter waiter, long attemptNanos, boolean roomLeft, long now) {
+    void onKeyAcquired(Waiter waiter, long attemptNanos, boolean roomLeft, long now) {
         if (!waiter.sharing().isShared()) {
             // The acquisition has overwritten the mark, so no command is needed to remove it.
             writerMark = null;
         }
-        entry.turn.recordAcquisitionAndStartTimeSlice(isQueued(), attemptNanos, roomLeft, now);
+        entry.turn.recordAcquisition(isQueued(), attemptNanos, roomLeft, now);
         leaveQueue();
     }
 
-    void recordContentionFromBusyReply(Waiter waiter, AcquireReply reply, AttemptPacer pacer, long now) {
+    void onBusyReply(Waiter waiter, AcquireReply reply, AttemptPacer pacer, long now) {
         if (reply.detail() == AcquireReply.Detail.READERS) {
             onWriterBlockedByReaders(waiter);
         } else if (!waiter.sharing().isShared() && writerMark != null
@@ -165,7 +165,7 @@ final class CrossProcessFairness {
             entry.turn.onHeldByOtherProcess();
         }
         if (pacer.didLastAttemptFollowChange() && isNodeInState(ProcessQueueNode.State.FIRST)) {
-            countLostRaceAndRepairSplitQueue(waiter, now);
+            onRaceLost(waiter, now);
         }
     }
 
@@ -176,7 +176,7 @@ final class CrossProcessFairness {
      * <p>As a repair, this process adds a second node at the end of the queue. Each rival leaves the queue when it gets
      * the lock, and can rejoin only behind that node. So this process soon has no rivals left.
      */
-    private void countLostRaceAndRepairSplitQueue(Waiter first, long now) {
+    private void onRaceLost(Waiter first, long now) {
         if (lostRaces++ == 0) {
             losingSinceNanos = now;
         }

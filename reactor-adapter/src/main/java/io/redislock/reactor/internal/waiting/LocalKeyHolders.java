@@ -50,7 +50,7 @@ final class LocalKeyHolders {
     }
 
     /** Earlier leases that cannot coexist with the new one must have lost the key without noticing. */
-    void addAndDisplaceIncompatibleHolders(HeldLease lease, Steps steps) {
+    void addHolder(HeldLease lease, Steps steps) {
         if (oldest != null && lease.sharing().isShared() && lease.sharing().kind() == oldest.sharing().kind()) {
             if (others == null) {
                 others = new LinkedHashSet<>();
@@ -111,7 +111,7 @@ final class LocalKeyHolders {
     }
 
     /** The cause of a loss, such as a deletion of the key, may have ended the other leases too. */
-    void removeLostLeaseAndVerifyOthers(HeldLease lease, Steps steps) {
+    void removeLostLease(HeldLease lease, Steps steps) {
         if (!remove(lease)) {
             return;
         }

@@ -143,7 +143,7 @@ final class LockEntry extends ShutdownPhaseTracker.PendingOperation {
 
     void lost(HeldLease lease) {
         on(now -> {
-            holders.removeLostLeaseAndVerifyOthers(lease, steps);
+            holders.removeLostLease(lease, steps);
             tell(AttemptPacer::onKeyMayBeFree);
         });
     }
@@ -154,7 +154,7 @@ final class LockEntry extends ShutdownPhaseTracker.PendingOperation {
     void answered(Attempt attempt, Answer<AcquireReply> answer) {
         on(now -> {
             if (waiting != null) {
-                waiting.applyReplyToWaiters(attempt, answer, now);
+                waiting.onReply(attempt, answer, now);
             }
         });
     }

@@ -86,14 +86,14 @@ final class BlockingWorkRunner<T> {
         T value = null;
         Throwable failure = null;
         try {
-            if (tryRegisterThreadForInterrupt() && lock.isAcquired()) {
+            if (tryRegisterThread() && lock.isAcquired()) {
                 value = BlockingWorkThreadMarker.callWithThreadMarked(scope, scheduler, nestingLevel,
                         sink.contextView(), () -> function.call(lock));
             }
         } catch (Throwable thrown) {
             failure = thrown;
         }
-        boolean awaited = unregisterThreadAndClearInterrupt();
+        boolean awaited = unregisterThread();
         hold.dispose();
         if (failure == null) {
             sink.success(value);
@@ -104,12 +104,12 @@ final class BlockingWorkRunner<T> {
         }
     }
 
-    private synchronized boolean tryRegisterThreadForInterrupt() {
+    private synchronized boolean tryRegisterThread() {
         runningThread = Thread.currentThread();
         return !cancelled;
     }
 
-    private synchronized boolean unregisterThreadAndClearInterrupt() {
+    private synchronized boolean unregisterThread() {
         runningThread = null;
         if (cancelled) {
             // Clear the interrupt, which was meant for the function and not for the release or the thread's next task.

@@ -74,7 +74,7 @@ final class QueuedLockHolderTask implements Disposable {
             fallBack.run();
             return this;
         }
-        scheduleCallbackIfStillWaiting(SPARE_THREAD_FALLBACK_DELAY, fallBack);
+        scheduleIfStillWaiting(SPARE_THREAD_FALLBACK_DELAY, fallBack);
         return this;
     }
 
@@ -124,7 +124,7 @@ final class QueuedLockHolderTask implements Disposable {
     private void scheduleBacklogCheck(Scheduler scheduler, SchedulerBacklogMonitor waitingIn, int checkNumber,
             int checksSinceProgress) {
         int starts = waitingIn.startedTasks.get();
-        scheduleCallbackIfStillWaiting(BACKLOG_CHECK_INTERVAL, () -> {
+        scheduleIfStillWaiting(BACKLOG_CHECK_INTERVAL, () -> {
             int stuck = waitingIn.startedTasks.get() == starts ? checksSinceProgress : 0;
             if (stuck == MAX_CHECKS_WHILE_STUCK || checkNumber == MAX_CHECKS_WHILE_MOVING) {
                 waitingIn.warnOfLongWait(scheduler, key, BACKLOG_CHECK_INTERVAL.multipliedBy(checkNumber));
@@ -134,7 +134,7 @@ final class QueuedLockHolderTask implements Disposable {
         });
     }
 
-    private void scheduleCallbackIfStillWaiting(Duration delay, Runnable step) {
+    private void scheduleIfStillWaiting(Duration delay, Runnable step) {
         if (claimed.get()) {
             return;
         }

@@ -69,14 +69,14 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
                         configured != null);
                 signals.subscribingThread = Thread.currentThread();
                 // A blocking function may occupy a thread of the configured scheduler while it waits for this result.
-                call.apply(configured == null ? null : signals.chooseDeadlockFreeDeliveryScheduler(configured, key))
+                call.apply(configured == null ? null : signals.chooseDeliveryScheduler(configured, key))
                         .subscribe(signals);
                 signals.subscribingThread = null;
             }
         }.applyAssemblyHooks();
     }
 
-    private Scheduler chooseDeadlockFreeDeliveryScheduler(Scheduler configured, @Nullable String key) {
+    private Scheduler chooseDeliveryScheduler(Scheduler configured, @Nullable String key) {
         Scheduler unblocked = BlockingWorkThreadMarker.chooseDeadlockFreeScheduler(configured,
                 BlockingWorkThreadMarker.chooseNestingLevel(context), context);
         WorkScope work = CallContext.of(context).acquiringScope();

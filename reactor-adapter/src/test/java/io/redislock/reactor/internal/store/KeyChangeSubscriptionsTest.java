@@ -25,7 +25,7 @@ class KeyChangeSubscriptionsTest implements KeyChangeSubscriptions.ChannelComman
     void join() {
         subscriptions.startAcceptingSubscriptions();
         subscriptions.subscribeIfAwaited("a");
-        subscriptions.markSubscribedAndReportChange("a");
+        subscriptions.onSubscribed("a");
         assertThat(events).containsExactly("any", "subscribe a", "changed a");
         events.clear();
     }

@@ -101,7 +101,7 @@ final class ClusterTopologyReader {
                         && !temporaryConnectionAddresses.contains(address))));
         return Flux.fromIterable(sources).flatMap(source -> {
             StatefulRedisConnection<String, String> connection = open.get(source);
-            return connection == null ? queryViewOnTemporaryConnection(source) : queryView(source, connection);
+            return connection == null ? queryUnconnectedNode(source) : queryView(source, connection);
         });
     }
 
@@ -110,14 +110,14 @@ final class ClusterTopologyReader {
     }
 
     /** Other refreshes skip the address meanwhile, because further handshakes would only slow this one down. */
-    private Mono<TopologyView> queryViewOnTemporaryConnection(String source) {
+    private Mono<TopologyView> queryUnconnectedNode(String source) {
         return parseView(source, Mono.using(() -> temporaryConnectionAddresses.add(source),
                 added -> endpointAt(source).queryOnTemporaryConnection(redis -> redis.clusterNodes()),
                 added -> temporaryConnectionAddresses.remove(source)));
     }
 
     private Mono<TopologyView> parseView(String source, Mono<String> clusterNodes) {
-        return clusterNodes.publishOn(LibraryThreads.internalBlockingTaskScheduler())
+        return clusterNodes.publishOn(LibraryThreads.blockingTaskScheduler())
                 .map(reply -> acceptIfSameCluster(TopologyView.parse(source, reply, nodeFilter())))
                 .doOnError(failure -> LOG.debug("No topology from {}: {}", source, failure.getMessage()))
                 .onErrorComplete();

@@ -57,7 +57,7 @@ public final class OwnClusterConnections extends OwnConnections {
         SlotMap slots = new SlotMap(List.copyOf(partitions));
         String unusedKey = keyPrefix + OwnConnection.UNUSED_KEY;
         return new ClusterConnections(slots, new ClusterTopologyReader(cluster, nodeClient.get()), unusedKey,
-                master -> master.connectToPrimaryWithAdaptiveTimeout(unusedKey).doOnNext(opened));
+                master -> master.connectToPrimary(unusedKey).doOnNext(opened));
     }
 
     /** Blocks if the client has not loaded them before. */

@@ -53,7 +53,7 @@ final class RepointedAddressReconnector {
     }
 
     /** The caller must already have merged {@code view} into {@code slots}. */
-    void findAndCheckSuspectAddresses(TopologyView view, SlotMap slots) {
+    void checkSuspectAddresses(TopologyView view, SlotMap slots) {
         nodeIdsByAddress.put(view.sourceAddress(), view.sourceNodeId());
         if (view.sourceNodeSlots().isEmpty() && slots.masterAddresses().contains(view.sourceAddress())) {
             reconnectIfRepointed(view.sourceAddress());

@@ -63,8 +63,8 @@ final class TopologyRefresher {
                 .filter(view -> !stopped)
                 .subscribe(view -> {
                     refresh.mergeView(view, workingConnections().keySet())
-                            .forEach(this::rerouteCommandsFromFormerMaster);
-                    addressVerifier.findAndCheckSuspectAddresses(view, slots);
+                            .forEach(this::rerouteCommandsFrom);
+                    addressVerifier.checkSuspectAddresses(view, slots);
                 });
     }
 
@@ -74,7 +74,7 @@ final class TopologyRefresher {
         return master != null && master.isConnecting();
     }
 
-    private void rerouteCommandsFromFormerMaster(String master) {
+    private void rerouteCommandsFrom(String master) {
         PrimaryConnection connection = connections.get(master);
         if (connection != null && !connection.isConnected()) {
             // Commands are waiting for this unreachable master, which cannot answer them with a redirect. Disconnecting

@@ -101,7 +101,7 @@ public final class ConnectAttempt<T> {
             } catch (Error fatal) {
                 throw ConnectFailures.toNonFatalException(fatal);
             }
-        }).subscribeOn(LibraryThreads.internalBlockingTaskScheduler());
+        }).subscribeOn(LibraryThreads.blockingTaskScheduler());
     }
 
     private void start() {
@@ -127,7 +127,7 @@ public final class ConnectAttempt<T> {
     }
 
     private void scheduleConnectCall() {
-        LibraryThreads.internalBlockingTaskScheduler().schedule(() -> {
+        LibraryThreads.blockingTaskScheduler().schedule(() -> {
             try {
                 invokeConnectCall().whenComplete((result, failure) -> {
                     if (failure == null) {

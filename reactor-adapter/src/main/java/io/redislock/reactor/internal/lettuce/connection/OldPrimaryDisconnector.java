@@ -146,7 +146,7 @@ final class OldPrimaryDisconnector {
         Flux<?> pollUntilShutdown() {
             return SentinelConnection.withConnection(endpoint.client, endpoint.uri, address, SENTINEL_TIMEOUT,
                     this::pollWhileOpen)
-                    .onErrorResume(failure -> TimeSource.SYSTEM.delay(reportFailureAndGetRetryDelay(failure)))
+                    .onErrorResume(failure -> TimeSource.SYSTEM.delay(onPollFailed(failure)))
                     .repeat(() -> !clientShutDown.getAsBoolean());
         }
 
@@ -169,7 +169,7 @@ final class OldPrimaryDisconnector {
          * Returns the pause before the next poll. A single failure is not logged, because it may be just a quick
          * restart of the Sentinel.
          */
-        private Duration reportFailureAndGetRetryDelay(Throwable failure) {
+        private Duration onPollFailed(Throwable failure) {
             if (RedisErrorKind.of(failure).isUnsupportedOrDenied()) {
                 return RETRY_DELAY_AFTER_REJECTION;
             }

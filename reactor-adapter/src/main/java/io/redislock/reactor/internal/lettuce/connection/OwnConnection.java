@@ -141,7 +141,7 @@ public final class OwnConnection extends OwnConnections {
 
     /** A single address may be a load balancer, whose next connection leads to another server. */
     private Mono<StatefulRedisConnection<String, String>> dial(RedisEndpointConnector endpoint) {
-        return endpoint.connectToPrimaryWithAdaptiveTimeout(unusedKey)
+        return endpoint.connectToPrimary(unusedKey)
                 .doOnNext(found -> redials.set(REDIALS))
                 .onErrorResume(failure -> isFromReplica(failure) && takesRedial(), refusal -> dial(endpoint));
     }
@@ -200,7 +200,7 @@ public final class OwnConnection extends OwnConnections {
         return Mono.defer(() -> {
             RedisEndpointConnector target = maintenance.redirectTarget();
             return target == null ? byName
-                    : kind.apply(target).connectToPrimaryWithAdaptiveTimeout(unusedKey)
+                    : kind.apply(target).connectToPrimary(unusedKey)
                             .onErrorResume(failure -> byName);
         });
     }

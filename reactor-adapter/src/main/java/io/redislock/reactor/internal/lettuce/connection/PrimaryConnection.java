@@ -293,7 +293,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     private Mono<?> tryAnother(Mono<StatefulRedisConnection<String, String>> another) {
         if (isOver()) {
-            monitor.cancelCurrentReconnectAttempts();
+            monitor.stopReconnecting();
             return Mono.empty();
         }
         return another.doOnNext(this::replace);
@@ -309,7 +309,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     private synchronized void found() {
         refusing = false;
-        monitor.markReachableAndStopReconnecting();
+        monitor.markReachable();
     }
 
     /** Uses this connection if another than the present one is needed, else closes it. */
@@ -327,7 +327,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         SocketSession old;
         synchronized (this) {
             old = session;
-            if (isOver() || !monitor.markReachableAndStopReconnecting() && connection() != null
+            if (isOver() || !monitor.markReachable() && connection() != null
                     && connection() != unwanted) {
                 made.closeAsync();
                 return false;
@@ -434,7 +434,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
             boolean owesReplies; // an unanswered acquisition must not arrive after the process has ended
             synchronized (this) {
                 closed = true;
-                owesReplies = monitor.cancelCurrentReconnectAttempts() || outbox().inFlight() > 0;
+                owesReplies = monitor.stopReconnecting() || outbox().inFlight() > 0;
                 last = connection();
             }
             session.signalEnded();

@@ -62,7 +62,7 @@ public final class RedisEndpointConnector {
      * Makes one of a series of attempts to connect, under the {@link AdaptiveConnectTimeout}. Fails unless the server
      * accepts writes.
      */
-    public Mono<StatefulRedisConnection<String, String>> connectToPrimaryWithAdaptiveTimeout(String unusedKey) {
+    public Mono<StatefulRedisConnection<String, String>> connectToPrimary(String unusedKey) {
         return closeIfCancelled(() ->
                 connectTimeout.runAttemptWithChosenTimeout(limit ->
                         requireWritable(openConnection(limit), unusedKey, limit)));
@@ -111,8 +111,8 @@ public final class RedisEndpointConnector {
     }
 
     private Mono<StatefulRedisConnection<String, String>> openConnection(Duration limit) {
-        return sentinelRanking.queryEpochsAndSortSentinels(limit)
-                .flatMap(ranked -> openConnection(copyUriWithSentinelsAndTimeout(uri, ranked, limit)));
+        return sentinelRanking.rankSentinels(limit)
+                .flatMap(ranked -> openConnection(copyUri(uri, ranked, limit)));
     }
 
     private Mono<StatefulRedisConnection<String, String>> openConnection(RedisURI address) {
@@ -137,7 +137,7 @@ public final class RedisEndpointConnector {
         return uri.getSocket() != null ? uri.getSocket() : Redirection.address(uri);
     }
 
-    static RedisURI copyUriWithSentinelsAndTimeout(RedisURI uri, List<RedisURI> sentinels, Duration limit) {
+    static RedisURI copyUri(RedisURI uri, List<RedisURI> sentinels, Duration limit) {
         RedisURI.Builder copy = RedisURI.builder(uri).withTimeout(limit);
         if (uri.getSentinelMasterId() != null) {
             copy.withSentinelMasterId(uri.getSentinelMasterId());

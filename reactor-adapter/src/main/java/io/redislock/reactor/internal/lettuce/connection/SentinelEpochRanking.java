@@ -43,7 +43,7 @@ final class SentinelEpochRanking {
     }
 
     /** Emits all Sentinels, including those that do not answer, and never fails. */
-    Mono<List<RedisURI>> queryEpochsAndSortSentinels(Duration timeout) {
+    Mono<List<RedisURI>> rankSentinels(Duration timeout) {
         List<RedisURI> sentinels = uri.getSentinels();
         // Even a single Sentinel is queried, because OldPrimaryDisconnector needs the current epoch to
         // recognize a failover.

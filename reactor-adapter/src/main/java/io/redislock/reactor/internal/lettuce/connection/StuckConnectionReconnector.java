@@ -153,13 +153,13 @@ final class StuckConnectionReconnector {
     }
 
     /** Stops reconnecting, and returns false if no reconnect was in progress. */
-    synchronized boolean markReachableAndStopReconnecting() {
+    synchronized boolean markReachable() {
         outages.onConnected();
-        return cancelCurrentReconnectAttempts();
+        return stopReconnecting();
     }
 
     /** Returns false if no reconnect was in progress. */
-    synchronized boolean cancelCurrentReconnectAttempts() {
+    synchronized boolean stopReconnecting() {
         Disposable ended = reconnectTask;
         reconnectTask = null;
         reconnectReason = null;

@@ -56,7 +56,7 @@ final class CheckedPubSubConnection extends RedisPubSubAdapter<String, String>
     private final String checkKeyPrefix;
     private final KeyChangeSubscriptions subscriptions;
     private final Sinks.One<Throwable> failure = Sinks.one();
-    /** Does nothing until {@link #listenAndKeepCheckingDelivery} creates the queue. No command comes that early. */
+    /** Does nothing until {@link #listenAndCheck} creates the queue. No command comes that early. */
     private volatile Consumer<Mono<Void>> commandQueue = early -> { };
     private volatile Sinks.Empty<Void> checkMessageReceived = Sinks.empty();
 
@@ -77,7 +77,7 @@ final class CheckedPubSubConnection extends RedisPubSubAdapter<String, String>
     }
 
     /** Emits once the first test message has arrived, then stays open, and fails when the connection is unusable. */
-    Flux<KeyChangeSubscriptions> listenAndKeepCheckingDelivery() {
+    Flux<KeyChangeSubscriptions> listenAndCheck() {
         Flux<Void> furtherChecks = Flux.range(1, PERIODS_PER_HEARTBEAT)
                 .concatMap(period -> TimeSource.SYSTEM.delay(CHECK_PERIOD)
                         .flatMap(tick -> !subscriptions.isEmpty() ? checkMessageDelivery()
@@ -92,7 +92,7 @@ final class CheckedPubSubConnection extends RedisPubSubAdapter<String, String>
                 .concatWith(furtherChecks.then(Mono.empty()))
                 .doOnError(this::fail)
                 .onErrorComplete();
-        return Flux.merge(sendCommandsWithLimitedConcurrency().then(Mono.empty()), working,
+        return Flux.merge(sendQueuedCommands().then(Mono.empty()), working,
                 failure.asMono().flatMap(Mono::error));
     }
 
@@ -135,7 +135,7 @@ final class CheckedPubSubConnection extends RedisPubSubAdapter<String, String>
     }
 
     /** Lettuce rejects commands beyond its {@code requestQueueSize}, which would end all subscriptions. */
-    private Flux<Void> sendCommandsWithLimitedConcurrency() {
+    private Flux<Void> sendQueuedCommands() {
         int inFlight = Math.max(1, Math.min(MAX_COMMANDS_IN_FLIGHT, connection.getOptions().getRequestQueueSize() / 2));
         // The queue needs no size limit, because each subscription has at most one command in it.
         return Flux.<Mono<Void>>create(queue -> commandQueue = queue::next)
@@ -173,7 +173,7 @@ final class CheckedPubSubConnection extends RedisPubSubAdapter<String, String>
 
     @Override
     public void subscribed(String channel, long count) {
-        subscriptions.markSubscribedAndReportChange(dialect.keyOfChannel(channel));
+        subscriptions.onSubscribed(dialect.keyOfChannel(channel));
     }
 
     @Override

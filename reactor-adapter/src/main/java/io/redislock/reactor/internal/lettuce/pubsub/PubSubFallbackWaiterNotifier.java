@@ -99,7 +99,7 @@ public final class PubSubFallbackWaiterNotifier {
         return Flux.usingWhen(openConnection.map(connection -> latestConnection = new CheckedPubSubConnection(
                         (StatefulRedisPubSubConnection<String, String>) connection, mainCommands, dialect, senderId,
                         unusedKey, watcher, isKeyOnServer)),
-                        CheckedPubSubConnection::listenAndKeepCheckingDelivery,
+                        CheckedPubSubConnection::listenAndCheck,
                         ended -> Mono.fromRunnable(() -> connectionClosed = ended.close()))
                 .doOnNext(this::activateSubscriptions);
     }
@@ -127,7 +127,7 @@ public final class PubSubFallbackWaiterNotifier {
     }
 
     /** This is called when the server has rejected a script that publishes, but accepted the same change without it. */
-    public void stopPublishingAndDropConnection(Throwable rejection) {
+    public void onPublishingRejected(Throwable rejection) {
         publishing = false;
         CheckedPubSubConnection current = latestConnection;
         if (current != null) {
@@ -147,7 +147,7 @@ public final class PubSubFallbackWaiterNotifier {
      * An unrecognized error counts too, because a proxy that inspects scripts rejects them in its own words. It counts
      * only until a script that publishes has been accepted, because such a proxy would reject them all.
      */
-    public boolean isPossiblePublishingScriptRejection(@Nullable Throwable failure) {
+    public boolean mayForbidPublishing(@Nullable Throwable failure) {
         return failure instanceof RedisCommandExecutionException
                 && (isUnsupportedOrDenied(failure) || !scriptAccepted
                         && RedisErrorKind.of(failure) == RedisErrorKind.OTHER);

@@ -64,7 +64,7 @@ final class RequiredReplicaCounter {
     }
 
     /** @param timedOutWait how long the preceding WAIT waited in vain, or zero if it did not time out */
-    synchronized int countRequiredReplicasFromInfo(String info, Duration timedOutWait) {
+    synchronized int countRequired(String info, Duration timedOutWait) {
         int count = ReplicationInfoParser.countReplicasAbleToAcknowledge(info);
         OptionalLong snapshots = ReplicationInfoParser.countSnapshotsSent(info);
         Map<String, SnapshotLoadingEvidence> next = new HashMap<>();

@@ -117,7 +117,7 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
         Mono<String> info = addCommand(batch, CommandType.INFO, ReplyType.STATUS, newCommandArgs().addValues(sections))
                 .onErrorMap(RedisCommandExecutionException.class, error -> mapErrorReply("INFO", error));
         return acknowledged.flatMap(count -> info
-                .map(reply -> replicaCounter.countRequiredReplicasFromInfo(reply,
+                .map(reply -> replicaCounter.countRequired(reply,
                         count < requested ? waitTimeout : Duration.ZERO))
                 .doOnNext(now -> requiredReplicaCount = now)
                 .map(now -> new WaitResult(count, now, now != requested)));

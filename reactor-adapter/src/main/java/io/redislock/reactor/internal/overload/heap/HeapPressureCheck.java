@@ -64,7 +64,7 @@ public final class HeapPressureCheck {
         if (pools.isEmpty()) {
             // Finding the pools does I/O, whereas reading their usage does not block. Until they are found, the heap
             // never counts as full.
-            LibraryThreads.internalBlockingTaskScheduler().schedule(HeapPressureCheck::findMemoryPools);
+            LibraryThreads.blockingTaskScheduler().schedule(HeapPressureCheck::findMemoryPools);
         }
         return () -> new HeapPressureCheck()::isNearlyFull;
     }

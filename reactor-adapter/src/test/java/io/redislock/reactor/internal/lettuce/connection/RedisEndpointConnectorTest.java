@@ -42,7 +42,7 @@ class RedisEndpointConnectorTest {
         RedisURI uri = RedisURI.create("rediss-sentinel://localhost#main");
         uri.getSentinels().get(0).setSsl(false);
 
-        RedisURI copy = RedisEndpointConnector.copyUriWithSentinelsAndTimeout(uri, uri.getSentinels(),
+        RedisURI copy = RedisEndpointConnector.copyUri(uri, uri.getSentinels(),
                 Duration.ofSeconds(2));
 
         assertThat(copy.isSsl()).isTrue();
@@ -56,7 +56,7 @@ class RedisEndpointConnectorTest {
         client.connect().sync().dispatch(CommandType.CLIENT, new StatusOutput<>(StringCodec.UTF8),
                 new CommandArgs<>(StringCodec.UTF8).add("PAUSE").add(60_000).add("WRITE"));
 
-        assertThatThrownBy(() -> endpoint.connectToPrimaryWithAdaptiveTimeout(key).block(Await.PATIENCE))
+        assertThatThrownBy(() -> endpoint.connectToPrimary(key).block(Await.PATIENCE))
                 .matches(ConnectFailures::isTimeout).hasMessageContaining(Integer.toString(server.port()));
     }
 
@@ -67,7 +67,7 @@ class RedisEndpointConnectorTest {
         client.connect().async().eval("while true do end", ScriptOutputType.INTEGER);
         Await.until("the script runs", () -> catchThrowable(() -> other.get("app:any")) != null);
 
-        assertThatThrownBy(() -> endpoint.connectToPrimaryWithAdaptiveTimeout(key).block(Await.PATIENCE))
+        assertThatThrownBy(() -> endpoint.connectToPrimary(key).block(Await.PATIENCE))
                 .hasRootCauseInstanceOf(RedisBusyException.class);
     }
 }

@@ -21,43 +21,43 @@ class RequiredReplicaCounterTest {
 
     @Test
     void newcomerCountsUntilAWaitForItTimesOutAndAgainOnceItAcknowledges() {
-        assertThat(counter.countRequiredReplicasFromInfo(NO_REPLICA, ZERO)).isZero();
+        assertThat(counter.countRequired(NO_REPLICA, ZERO)).isZero();
 
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 0), SECOND)).as("that WAIT was not for it").isOne();
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 0), ZERO)).isOne();
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 0), MOMENT)).isZero();
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 9), ZERO)).isZero();
-        assertThat(counter.countRequiredReplicasFromInfo(online(1, 9), SECOND)).isOne();
+        assertThat(counter.countRequired(online(0, 0), SECOND)).as("that WAIT was not for it").isOne();
+        assertThat(counter.countRequired(online(0, 0), ZERO)).isOne();
+        assertThat(counter.countRequired(online(0, 0), MOMENT)).isZero();
+        assertThat(counter.countRequired(online(0, 9), ZERO)).isZero();
+        assertThat(counter.countRequired(online(1, 9), SECOND)).isOne();
     }
 
     @Test
     void replicaThatReconnectsIsLeftOutOnlyAfterAFurtherSnapshot() {
-        counter.countRequiredReplicasFromInfo(online(50, 0), ZERO);
+        counter.countRequired(online(50, 0), ZERO);
 
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 0), ZERO)).isOne();
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 0), MOMENT)).isOne();
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 0).replace("sync_full:1", "sync_full:2"), MOMENT))
+        assertThat(counter.countRequired(online(0, 0), ZERO)).isOne();
+        assertThat(counter.countRequired(online(0, 0), MOMENT)).isOne();
+        assertThat(counter.countRequired(online(0, 0).replace("sync_full:1", "sync_full:2"), MOMENT))
                 .isZero();
     }
 
     @Test
     void snapshotThatWasUnderWayAtTheFirstReplyIsAFurtherOne() {
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 0).replace("online", "wait_bgsave"), ZERO)).isZero();
+        assertThat(counter.countRequired(online(0, 0).replace("online", "wait_bgsave"), ZERO)).isZero();
 
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 0), ZERO)).isOne();
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 0), MOMENT)).isZero();
+        assertThat(counter.countRequired(online(0, 0), ZERO)).isOne();
+        assertThat(counter.countRequired(online(0, 0), MOMENT)).isZero();
     }
 
     @Test
     void replicaOfUnknownAgeCountsUntilItShowsLifeWithoutAcknowledging() {
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 0), ZERO)).isOne();
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 0), MOMENT)).isOne();
+        assertThat(counter.countRequired(online(0, 0), ZERO)).isOne();
+        assertThat(counter.countRequired(online(0, 0), MOMENT)).isOne();
         for (int lag = 1; lag < 60; lag++) {
-            assertThat(counter.countRequiredReplicasFromInfo(online(0, lag), SECOND)).isOne();
+            assertThat(counter.countRequired(online(0, lag), SECOND)).isOne();
         }
 
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 0), MOMENT)).isZero();
-        assertThat(counter.countRequiredReplicasFromInfo(online(0, 100), ZERO)).isZero();
+        assertThat(counter.countRequired(online(0, 0), MOMENT)).isZero();
+        assertThat(counter.countRequired(online(0, 100), ZERO)).isZero();
     }
 
     @ParameterizedTest
@@ -68,10 +68,10 @@ class RequiredReplicaCounterTest {
         "slave0:ip=::1,port=1,state=unheard_of,offset=0,lag=0\r\nmaster_repl_offset:90",
         "master_repl_offset:90"})
     void replicaWithAmbiguousDetailsAlwaysCounts(String details) {
-        counter.countRequiredReplicasFromInfo(NO_REPLICA, ZERO);
+        counter.countRequired(NO_REPLICA, ZERO);
 
         for (int wait = 0; wait < 5; wait++) {
-            assertThat(counter.countRequiredReplicasFromInfo("connected_slaves:1\r\n" + details, SECOND)).isOne();
+            assertThat(counter.countRequired("connected_slaves:1\r\n" + details, SECOND)).isOne();
         }
     }
 
@@ -79,14 +79,14 @@ class RequiredReplicaCounterTest {
     @CsvSource({"1," + MIGRATION_INFO_LINE + ",0", "0," + MIGRATION_INFO_LINE + ",2", "1,used_memory:1,2"})
     void unlistedReplicasCountUnlessTheServerCanHaveMigrationLinks(int cluster, String memory, int expected) {
         String replication = "connected_slaves:2\r\n";
-        assertThat(counter.countRequiredReplicasFromInfo(replication, ZERO)).isEqualTo(2);
+        assertThat(counter.countRequired(replication, ZERO)).isEqualTo(2);
         assertThat(counter.chooseInfoSections(0)).isEmpty();
 
-        assertThat(counter.countRequiredReplicasFromInfo(replication + memory + "\r\ncluster_enabled:" + cluster,
+        assertThat(counter.countRequired(replication + memory + "\r\ncluster_enabled:" + cluster,
                 MOMENT))
                 .isEqualTo(expected);
 
-        counter.countRequiredReplicasFromInfo(NO_REPLICA, ZERO);
+        counter.countRequired(NO_REPLICA, ZERO);
         assertThat(counter.chooseInfoSections(1)).containsExactly("replication");
         assertThat(counter.chooseInfoSections(SECOND.toNanos())).as("now and then").isEmpty();
     }

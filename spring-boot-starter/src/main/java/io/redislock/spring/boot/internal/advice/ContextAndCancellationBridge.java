@@ -39,7 +39,7 @@ public final class ContextAndCancellationBridge {
 
     public static final MethodInterceptor INNER_INTERCEPTOR = call ->
             // This interceptor must not be used with Spring's plain invocations, which carry no bridge.
-            ((RepeatableInvocation) call).contextAndCancellationBridge()
+            ((RepeatableInvocation) call).requireBridge()
             .proceedUnlessEnded(call);
 
     private final Sinks.Empty<Void> endSignal = Sinks.empty();
@@ -56,12 +56,12 @@ public final class ContextAndCancellationBridge {
     public static Publisher<Object> proceedWithBridge(
             ProxyMethodInvocation invocation, Function<MethodInvocation, Publisher<Object>> rest) {
         if (!(invocation instanceof RepeatableInvocation repeatable
-                && repeatable.chainContainsBridgeInterceptor())) {
+                && repeatable.hasBridgeInterceptor())) {
             return rest.apply(invocation.invocableClone());
         }
         return Flux.deferContextual(context -> {
             ContextAndCancellationBridge bridge = new ContextAndCancellationBridge(context);
-            return Flux.defer(() -> rest.apply(repeatable.withContextAndCancellationBridge(bridge)))
+            return Flux.defer(() -> rest.apply(repeatable.withBridge(bridge)))
                     .doOnTerminate(bridge::markEndedAndCancelMethod)
                     // doOnTerminate rethrows a fatal error, such as a LinkageError, if its subscriber is a
                     // ConditionalSubscriber. hide() puts a plain subscriber in between, so that the error reaches

@@ -49,7 +49,7 @@ public record ReactiveResultType(ReactiveAdapter adapter) {
     }
 
     Object applyOperator(Object result, Function<Publisher<Object>, Flux<Object>> operator) {
-        return isFlow() ? FlowFluxConverter.applyOperatorDeferringLockRelease(result, operator)
+        return isFlow() ? FlowFluxConverter.applyDeferringRelease(result, operator)
                 : fromPublisher(operator.apply(adapter.toPublisher(result)));
     }
 }

@@ -52,17 +52,17 @@ public final class RepeatableInvocation extends ReflectiveMethodInvocation {
         return replacementJoinpoint == null ? super.invokeJoinpoint() : replacementJoinpoint.invoke(this);
     }
 
-    boolean chainContainsBridgeInterceptor() {
+    boolean hasBridgeInterceptor() {
         return interceptorsAndDynamicMethodMatchers.contains(ContextAndCancellationBridge.INNER_INTERCEPTOR);
     }
 
-    RepeatableInvocation withContextAndCancellationBridge(ContextAndCancellationBridge innermost) {
+    RepeatableInvocation withBridge(ContextAndCancellationBridge innermost) {
         RepeatableInvocation copy = (RepeatableInvocation) invocableClone();
         copy.bridge = innermost;
         return copy;
     }
 
-    ContextAndCancellationBridge contextAndCancellationBridge() {
+    ContextAndCancellationBridge requireBridge() {
         return Objects.requireNonNull(bridge, "anchored");
     }
 }

@@ -108,7 +108,7 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
         }
         Class<?> original = originalClassesInCreation.remove(name);
         if (earlyExposedBeanNames.remove(name)) {
-            rejectIfJobOrListenerBypassesProxy(name, bean);
+            auditJobsAndListeners(name, bean);
         } else if (!name.endsWith(AutowireCapableBeanFactory.ORIGINAL_INSTANCE_SUFFIX)) {
             // The suffix marks an object that is not a bean, such as a test instance.
             auditBean(name, bean, original);
@@ -120,7 +120,7 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
      * In a circular reference, Spring registers the unproxied object as a job or listener, so a locked method with
      * {@code @Scheduled} or the like would be called without its lock.
      */
-    private void rejectIfJobOrListenerBypassesProxy(String name, Object unproxiedBean) {
+    private void auditJobsAndListeners(String name, Object unproxiedBean) {
         Class<?> type = unproxiedBean.getClass();
         if (!enabled || !hasLockedAnnotations(type) || !resolveLocksActive()) {
             return;

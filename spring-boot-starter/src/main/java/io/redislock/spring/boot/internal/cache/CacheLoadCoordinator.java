@@ -61,7 +61,7 @@ public final class CacheLoadCoordinator {
     }
 
     /** Makes any running load of an evicted or replaced entry stale. This method neither blocks nor throws. */
-    void invalidateRunningLoadAndDeleteLock(String entryName) {
+    void invalidateLoadOf(String entryName) {
         String lockKey = CacheEntryReference.lockKey(entryName);
         SingleFlightCacheCall<?> loadingCall = loadingCalls.get(lockKey);
         // The deletion is requested before the local load is told. Telling it makes the waiting callers acquire the
@@ -72,15 +72,15 @@ public final class CacheLoadCoordinator {
                 .onErrorComplete()
                 .subscribe();
         if (loadingCall != null) {
-            loadingCall.markLoadOutdatedAndWakeWaiters();
+            loadingCall.onEviction();
         }
     }
 
-    void invalidateRunningLoadsOfCaches(Predicate<String> names) {
+    void invalidateLoadsIn(Predicate<String> names) {
         // Marking a load wakes its waiting callers, and one of them may start a new load at once. The loads are copied
         // to a list first, so that the new one is not marked too.
         loadingCalls.values().stream().filter(loadingCall -> names.test(loadingCall.cacheName())).toList()
-                .forEach(SingleFlightCacheCall::markLoadOutdatedAndWakeWaiters);
+                .forEach(SingleFlightCacheCall::onEviction);
     }
 
     private @Nullable LocksAndOptions resolveLocks() {

@@ -45,11 +45,11 @@ record LoadInvalidatingCacheUpdater(Cache cache, CacheLoadCoordinator loads, Fun
     }
 
     void invalidateAllRunningLoads() {
-        loads.invalidateRunningLoadsOfCaches(cache.getName()::equals);
+        loads.invalidateLoadsIn(cache.getName()::equals);
     }
 
     private void invalidateRunningLoad(Object key) {
-        loads.invalidateRunningLoadAndDeleteLock(entryName.apply(key));
+        loads.invalidateLoadOf(entryName.apply(key));
     }
 
     /**

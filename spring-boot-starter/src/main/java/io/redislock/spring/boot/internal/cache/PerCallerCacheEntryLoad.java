@@ -81,10 +81,10 @@ final class PerCallerCacheEntryLoad<T> {
 
     private CompletableFuture<T> retrieveThroughCache() {
         begun = true;
-        return runMarkedAsLoading(() -> entry.cache().retrieve(entry.key(), this::callLoaderAndRejectStaleValue));
+        return runMarkedAsLoading(() -> entry.cache().retrieve(entry.key(), this::callLoader));
     }
 
-    private CompletableFuture<T> callLoaderAndRejectStaleValue() {
+    private CompletableFuture<T> callLoader() {
         if (uncachedValue != null) {
             return CompletableFuture.failedFuture(uncachedValue);
         }

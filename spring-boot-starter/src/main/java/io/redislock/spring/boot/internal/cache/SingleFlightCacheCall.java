@@ -73,7 +73,7 @@ final class SingleFlightCacheCall<T> {
     }
 
     /** Takes effect before it returns, so that a caller that arrives after the eviction cannot join the old load. */
-    void markLoadOutdatedAndWakeWaiters() {
+    void onEviction() {
         load.markOutdated();
         evictionSignal.tryEmitEmpty();
     }

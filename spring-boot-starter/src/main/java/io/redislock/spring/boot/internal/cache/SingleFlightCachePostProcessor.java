@@ -42,7 +42,7 @@ public final class SingleFlightCachePostProcessor extends AbstractBeanFactoryAwa
         NameMatchMethodPointcutAdvisor advisor = new NameMatchMethodPointcutAdvisor((MethodInterceptor) call -> {
             Object result = call.proceed();
             if (call.getMethod().getName().equals(RESET_CACHES_METHOD)) {
-                loads.invalidateRunningLoadsOfCaches(name -> true);
+                loads.invalidateLoadsIn(name -> true);
             }
             return result instanceof Cache cache && call.getArguments().length > 0
                     && call.getArguments()[0] instanceof String name ? selector.wrapIfSelected(name, cache) : result;

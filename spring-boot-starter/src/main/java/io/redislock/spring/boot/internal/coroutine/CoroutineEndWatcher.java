@@ -43,7 +43,7 @@ final class CoroutineEndWatcher extends AbstractCoroutineContextElement
      * Runs the publisher that {@code coroutine} creates. The function must start its coroutine in the context that it
      * is given, which inherits everything from {@code caller} but the job.
      */
-    static Flux<Object> runCoroutineDeferringLockRelease(CoroutineContext caller,
+    static Flux<Object> runDeferringRelease(CoroutineContext caller,
             Function<CoroutineContext, Publisher<?>> coroutine) {
         return new Flux<>() {
             @Override
@@ -53,7 +53,7 @@ final class CoroutineEndWatcher extends AbstractCoroutineContextElement
                 // With Dispatchers.Unconfined, the coroutine starts inside subscribe(). A cancel just before
                 // updateThreadContext could release the lock although the coroutine is about to run. This hold closes
                 // that gap.
-                Disposable startupHold = element.deferReleaseAndRegisterCoroutine(WorkScope::deferRelease);
+                Disposable startupHold = element.holdAndRegister(WorkScope::deferRelease);
                 try {
                     coroutine.apply(caller.minusKey(Job.Key).plus(element)).subscribe(actual);
                 } finally {
@@ -67,7 +67,7 @@ final class CoroutineEndWatcher extends AbstractCoroutineContextElement
     public Unit updateThreadContext(CoroutineContext context) {
         if (started.compareAndSet(false, true)) {
             Job job = JobKt.getJob(context);
-            Disposable hold = deferReleaseAndRegisterCoroutine(scope -> scope.deferRelease(job::isCancelled));
+            Disposable hold = holdAndRegister(scope -> scope.deferRelease(job::isCancelled));
             job.invokeOnCompletion(cause -> {
                 hold.dispose();
                 return Unit.INSTANCE;
@@ -81,7 +81,7 @@ final class CoroutineEndWatcher extends AbstractCoroutineContextElement
         // There is nothing to restore, because updateThreadContext stores nothing on the thread.
     }
 
-    private Disposable deferReleaseAndRegisterCoroutine(Function<WorkScope, Disposable> holdScope) {
+    private Disposable holdAndRegister(Function<WorkScope, Disposable> holdScope) {
         WorkScope scope = WorkScope.current(subscriberContext);
         Disposable registration = RunningCoroutines.registerCoroutine(subscriberContext);
         return scope == null ? registration : Disposables.composite(holdScope.apply(scope), registration);

@@ -42,14 +42,14 @@ public final class CoroutineInvocations {
     }
 
     /** Defers the release of the lock until the function's coroutine has ended. */
-    public static Publisher<Object> invokeHoldingLockUntilCoroutineEnds(MethodInvocation invocation) {
+    public static Publisher<Object> invokeDeferringRelease(MethodInvocation invocation) {
         if (!KotlinDetector.isSuspendingFunction(invocation.getMethod())) {
-            return CoroutineEndWatcher.runCoroutineDeferringLockRelease(EmptyCoroutineContext.INSTANCE,
+            return CoroutineEndWatcher.runDeferringRelease(EmptyCoroutineContext.INSTANCE,
                     context -> invokeFlowFunction(invocation, context));
         }
         Object[] arguments = invocation.getArguments();
         Continuation<?> caller = (Continuation<?>) arguments[arguments.length - 1];
-        return CoroutineEndWatcher.runCoroutineDeferringLockRelease(caller.getContext(), context -> {
+        return CoroutineEndWatcher.runDeferringRelease(caller.getContext(), context -> {
             arguments[arguments.length - 1] = new ContinuationWithContext(caller, context);
             return invokeSuspendingFunction(invocation);
         });

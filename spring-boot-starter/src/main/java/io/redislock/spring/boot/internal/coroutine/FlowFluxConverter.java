@@ -52,11 +52,11 @@ public final class FlowFluxConverter {
     }
 
     /** Defers the release of the lock until the coroutine that collects the flow has ended. */
-    public static Object applyOperatorDeferringLockRelease(Object flow,
+    public static Object applyDeferringRelease(Object flow,
             Function<Publisher<Object>, Flux<Object>> operator) {
         return (Flow<Object>) (collector, next) -> {
             Flow<Object> masked = toFlow(operator.apply(
-                    CoroutineEndWatcher.runCoroutineDeferringLockRelease(next.getContext(),
+                    CoroutineEndWatcher.runDeferringRelease(next.getContext(),
                             context -> toFlux(() -> (Flow<?>) flow, context))));
             Flow<?> decorated = LockedCoroutineRun.isPresentIn(next.getContext()) ? restoreNulls(masked) : masked;
             return decorated.collect(collector, next);

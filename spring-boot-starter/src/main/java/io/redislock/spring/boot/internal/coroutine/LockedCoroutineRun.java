@@ -63,7 +63,7 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
 
     /** The lock is not released until the coroutine has ended. */
     public Flux<Object> runInCallerContext(Function<CoroutineContext, Publisher<?>> coroutine) {
-        return CoroutineEndWatcher.runCoroutineDeferringLockRelease(callerContext.plus(this), coroutine);
+        return CoroutineEndWatcher.runDeferringRelease(callerContext.plus(this), coroutine);
     }
 
     /**
@@ -84,7 +84,7 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
     }
 
     private void unlinkTrackerAndSignalEnd() {
-        coroutines.clearReferenceToEnclosingTracker();
+        coroutines.unlinkFromEnclosing();
         endSignal.tryEmitEmpty();
     }
 

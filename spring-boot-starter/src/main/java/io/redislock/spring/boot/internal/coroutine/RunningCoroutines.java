@@ -39,7 +39,7 @@ public final class RunningCoroutines {
      * Call this when the tracked call or transaction has ended. A Reactor context may keep this tracker alive for
      * longer, and the link would then keep all outer trackers in memory.
      */
-    public void clearReferenceToEnclosingTracker() {
+    public void unlinkFromEnclosing() {
         enclosing = null;
     }
 

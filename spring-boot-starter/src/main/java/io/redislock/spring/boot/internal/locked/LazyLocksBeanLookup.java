@@ -68,12 +68,12 @@ final class LazyLocksBeanLookup {
     <T> Mono<T> deferUntilBeanAvailable(Mono<T> call) {
         return startupThread == null ? call
                 : Mono.defer(() -> canLookUpOnCurrentThread() ? call
-                        : lookUpAsynchronouslyWithTimeout().flatMap(locks -> call));
+                        : lookUpInBackground().flatMap(locks -> call));
     }
 
     <T> Flux<T> deferUntilBeanAvailable(Flux<T> call) {
         return startupThread == null ? call : Flux.defer(() -> canLookUpOnCurrentThread() ? call
-                : lookUpAsynchronouslyWithTimeout().flatMapMany(locks -> call));
+                : lookUpInBackground().flatMapMany(locks -> call));
     }
 
     private boolean canLookUpOnCurrentThread() {
@@ -81,7 +81,7 @@ final class LazyLocksBeanLookup {
         return cachedLocks != null || starter == null || starter == Thread.currentThread();
     }
 
-    private Mono<ReactiveRedisLocks> lookUpAsynchronouslyWithTimeout() {
+    private Mono<ReactiveRedisLocks> lookUpInBackground() {
         return backgroundLookup.timeout(MAX_WAIT, Mono.error(() -> new LocksNotStartedException(
                 "A @Locked method was called during the startup, and the ReactiveRedisLocks bean could not be created "
                         + "within " + MAX_WAIT.toSeconds() + " seconds.",

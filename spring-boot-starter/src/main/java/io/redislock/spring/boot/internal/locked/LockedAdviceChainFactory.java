@@ -46,7 +46,7 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
         Class<?> type = targetClass == null ? method.getDeclaringClass() : targetClass;
         LockedMethod locked = ((LockPlaceholderInterceptor) advice.get(lockIndex)).lockedMethodFor(method, type);
         advice.replaceAll(next -> next instanceof LockHoldingTransactionInterceptor transaction
-                ? transaction.copyThatReportsBlockingTransactions(locked::warnOfBlockingTransaction) : next);
+                ? transaction.withBlockingReport(locked::warnOfBlockingTransaction) : next);
         // The lock should enclose the transaction. But it never moves past other advice, because authorization or a
         // retry may rely on being outside the lock.
         if (lockIndex > 0 && advice.get(lockIndex - 1) instanceof LockHoldingTransactionInterceptor) {
@@ -55,7 +55,7 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
         }
         List<Object> chain = new ArrayList<>(advice.subList(0, lockIndex));
         chain.add(locked);
-        chain.addAll(insertContextAndCancellationBridges(advice.subList(lockIndex + 1, advice.size())));
+        chain.addAll(insertBridges(advice.subList(lockIndex + 1, advice.size())));
         return List.of(new RepeatableChainInterceptor(type, chain));
     }
 
@@ -73,7 +73,7 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
      * Advice inside the lock, such as a cache, may drop the Reactor context and the cancel signal. A bridge after each
      * group of non-transaction advice restores them, as in {@code [cache, retry, INNER_INTERCEPTOR, transaction]}.
      */
-    private static List<Object> insertContextAndCancellationBridges(List<Object> advice) {
+    private static List<Object> insertBridges(List<Object> advice) {
         // There is a second placeholder if the lock's advisor was added to the proxy twice.
         List<Object> inner = advice.stream().filter(next -> !(next instanceof LockPlaceholderInterceptor)).toList();
         List<Object> chain = new ArrayList<>();
@@ -127,7 +127,7 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
             }
             return method.invoke(
                     new RepeatableInvocation(call, type,
-                            insertContextAndCancellationBridges(advice.subList(lockIndex + 1, advice.size()))));
+                            insertBridges(advice.subList(lockIndex + 1, advice.size()))));
         }
 
         LockedMethod lockedMethodFor(Method method, Class<?> type) {

@@ -35,7 +35,7 @@ import reactor.core.publisher.Mono;
 record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutineRun.LockWrapper lockWrapper) {
 
     /** Spring's proxy awaits the returned publisher for the calling coroutine. */
-    Publisher<Object> invokeSuspendingFunctionUnderLock(boolean multiValue) {
+    Publisher<Object> invokeSuspending(boolean multiValue) {
         Flux<Object> result = Flux.defer(() -> {
             LockedCoroutineRun call = createRunForSuspendingCaller();
             return runAdviceUnderLock(multiValue ? call : call.keepCallerJobActiveUntilEnded(), innermostInvocation -> {

@@ -109,9 +109,9 @@ final class LockedMethod implements MethodInterceptor {
                     "Keep finishOnCancel if the method writes, or stopOnCancel if a cancel may stop it halfway.", null);
         }
         if (skipIfBusy) {
-            LockedReturnTypeChecks.checkReturnTypeSupportsSkipIfBusy(method, adapter, warnings);
+            LockedReturnTypeChecks.checkSupportsSkipIfBusy(method, adapter, warnings);
         }
-        this.returnsResponse = LockedReturnTypeChecks.checkForNestedPublisher(method, warnings);
+        this.returnsResponse = LockedReturnTypeChecks.warnOrRequireBodyCheck(method, warnings);
         warnings.warnOfUnknownSuppressions();
         if (locked.name().contains("${") || locked.name().contains("#")) {
             warnings.warnOnce("the name " + WireText.shown(locked.name()) + " is taken literally",
@@ -253,13 +253,13 @@ final class LockedMethod implements MethodInterceptor {
         if (type != null && type.isFlow()) {
             return suspending ? coroutine.invokeSuspendingFlowFunction() : coroutine.createFlowThatAcquiresLock();
         }
-        return coroutine.invokeSuspendingFunctionUnderLock(adapter != null && adapter.isMultiValue());
+        return coroutine.invokeSuspending(adapter != null && adapter.isMultiValue());
     }
 
     private Mono<Object> one(MethodInvocation call, Function<RedisLock, Mono<?>> work) {
         @Nullable Object[] arguments = call.getArguments();
         Function<ContextView, Predicate<Throwable>> skipped = skipping == null ? null
-                : skipping.createSuppressedErrorPredicateFactory();
+                : skipping.predicateFactory();
         return locks.deferUntilBeanAvailable(Mono.deferContextual(context -> {
             NestedProxyReentrancy delegation = NestedProxyReentrancy.of(call, context);
             LockOptions chosen = delegation.makeReentrantIfNested(options.get());
@@ -267,7 +267,7 @@ final class LockedMethod implements MethodInterceptor {
                     : locks.get().withLock(keys.get(0).of(arguments).get(0), chosen, work);
             result = returnsResponse ? result.doOnNext(response ->
                     UnlockedResponseBodyWarning.warnIfBodyIsPublisher(response, warnings)) : result;
-            return delegation.propagateLockedMarkerToInnerProxy(skipped == null ? result
+            return delegation.propagateMarker(skipped == null ? result
                     : result.onErrorComplete(skipped.apply(context)));
         }));
     }
@@ -275,7 +275,7 @@ final class LockedMethod implements MethodInterceptor {
     private Flux<Object> many(MethodInvocation call, Function<RedisLock, Publisher<?>> work) {
         @Nullable Object[] arguments = call.getArguments();
         Function<ContextView, Predicate<Throwable>> skipped = skipping == null ? null
-                : skipping.createSuppressedErrorPredicateFactory();
+                : skipping.predicateFactory();
         return locks.deferUntilBeanAvailable(Flux.deferContextual(context -> {
             NestedProxyReentrancy delegation = NestedProxyReentrancy.of(call, context);
             LockOptions chosen = delegation.makeReentrantIfNested(options.get());
@@ -283,7 +283,7 @@ final class LockedMethod implements MethodInterceptor {
                     : locks.get().withLockMany(keys.get(0).of(arguments).get(0), chosen, work);
             result = returnsResponse ? result.doOnNext(response ->
                     UnlockedResponseBodyWarning.warnIfBodyIsPublisher(response, warnings)) : result;
-            return delegation.propagateLockedMarkerToInnerProxy(skipped == null ? result
+            return delegation.propagateMarker(skipped == null ? result
                     : result.onErrorComplete(skipped.apply(context)));
         }));
     }

@@ -33,7 +33,7 @@ final class LockedReturnTypeChecks {
      * Warns or throws if the return type does not allow the null or empty result of a skipped call. The result of a
      * scheduled method is ignored, so any type will do there.
      */
-    static void checkReturnTypeSupportsSkipIfBusy(Method method, @Nullable ReactiveAdapter adapter,
+    static void checkSupportsSkipIfBusy(Method method, @Nullable ReactiveAdapter adapter,
             LockedMethodWarnings warnings) {
         MethodParameter result = new MethodParameter(method, -1);
         boolean mayBeEmpty =
@@ -60,7 +60,7 @@ final class LockedReturnTypeChecks {
      * @return true if the type shows no nested publisher, but the method returns HTTP responses. The body of a response
      *     may still be a publisher, so {@link UnlockedResponseBodyWarning} must examine each response at run time.
      */
-    static boolean checkForNestedPublisher(Method method, LockedMethodWarnings warnings) {
+    static boolean warnOrRequireBodyCheck(Method method, LockedMethodWarnings warnings) {
         ResolvableType result = KotlinDetector.isSuspendingFunction(method)
                 ? suspendingReturnType(method) : ResolvableType.forMethodReturnType(method);
         if (containsPublisher(result, MAX_GENERICS_DEPTH)) {

@@ -104,14 +104,14 @@ public final class MethodReflection {
     /** A generated method only forwards to another method, and carries copies of its annotations. */
     public static boolean isCompilerGenerated(Method method) {
         return method.isBridge() || method.isSynthetic() && Modifier.isStatic(method.getModifiers())
-                || isGeneratedByKotlinJvmOverloads(method);
+                || isKotlinJvmOverload(method);
     }
 
     /**
      * {@code @JvmOverloads} is not retained at run time, so its overloads are recognized by their traits. The last test
      * shows that Kotlin's reflection does not know the method as a function.
      */
-    private static boolean isGeneratedByKotlinJvmOverloads(Method method) {
+    private static boolean isKotlinJvmOverload(Method method) {
         return Modifier.isFinal(method.getModifiers()) && !Modifier.isStatic(method.getModifiers())
                 && KotlinDetector.isKotlinReflectPresent() && KotlinDetector.isKotlinType(method.getDeclaringClass())
                 && declaredMethodsOrEmpty(method.getDeclaringClass())

@@ -31,12 +31,12 @@ record NestedProxyReentrancy(boolean lockedByOuterProxy, @Nullable String forwar
         return lockedByOuterProxy ? options.reentrant() : options;
     }
 
-    Mono<Object> propagateLockedMarkerToInnerProxy(Mono<Object> call) {
+    Mono<Object> propagateMarker(Mono<Object> call) {
         return lockedByOuterProxy || forwardedMethodName != null
                 ? call.contextWrite(this::putOrRemoveLockedMarker) : call;
     }
 
-    Flux<Object> propagateLockedMarkerToInnerProxy(Flux<Object> call) {
+    Flux<Object> propagateMarker(Flux<Object> call) {
         return lockedByOuterProxy || forwardedMethodName != null
                 ? call.contextWrite(this::putOrRemoveLockedMarker) : call;
     }

@@ -43,7 +43,7 @@ final class SkipIfBusyErrorFilter {
      * Call this on the thread that calls the locked method, and apply the result on the thread that subscribes. Each
      * step inspects its own stack.
      */
-    Function<ContextView, Predicate<Throwable>> createSuppressedErrorPredicateFactory() {
+    Function<ContextView, Predicate<Throwable>> predicateFactory() {
         boolean calledByScheduler = scheduled && isCalledByScheduler();
         return context -> calledByScheduler && isCalledByScheduler()
                 ? busy().or(unavailable().and(error -> trySuppressRepeatedError(error, context)))

@@ -72,7 +72,7 @@ final class CancellableTransactionBody {
     }
 
     /** Must be called when the transaction has ended, to prevent a leak of {@link RunningCoroutines}. */
-    void clearReferenceToEnclosingTracker() {
-        coroutines.clearReferenceToEnclosingTracker();
+    void unlinkFromEnclosing() {
+        coroutines.unlinkFromEnclosing();
     }
 }

@@ -27,7 +27,7 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
         implements MethodInterceptor {
 
     /** Returns a copy that runs the callback whenever a reactive method is called in a blocking transaction. */
-    public LockHoldingTransactionInterceptor copyThatReportsBlockingTransactions(Runnable report) {
+    public LockHoldingTransactionInterceptor withBlockingReport(Runnable report) {
         return new LockHoldingTransactionInterceptor(delegate, report);
     }
 
@@ -66,7 +66,7 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
         /** Stays null until the transaction starts under a lock, because only then is the body wrapped. */
         private volatile @Nullable ReactiveResultType resultTypeUnderLock;
 
-        void recordProceedAndReportBlockingTransaction() {
+        void onProceed() {
             proceeded = true;
             if (!returned && TransactionSynchronizationManager.isActualTransactionActive()) {
                 onBlockingTransaction.run();
@@ -98,7 +98,7 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
 
         @Override
         public @Nullable Object proceed() throws Throwable {
-            state.recordProceedAndReportBlockingTransaction();
+            state.onProceed();
             ReactiveResultType type = state.resultTypeUnderLock;
             if (type == null) {
                 return invocation.proceed();
@@ -111,7 +111,7 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
 
         private static Publisher<Object> proceedAsPublisher(MethodInvocation rest, ReactiveResultType type) {
             if (KotlinDetector.isSuspendingFunction(rest.getMethod()) || type.isFlow()) {
-                return CoroutineInvocations.invokeHoldingLockUntilCoroutineEnds(rest);
+                return CoroutineInvocations.invokeDeferringRelease(rest);
             }
             try {
                 Object result = rest.proceed();

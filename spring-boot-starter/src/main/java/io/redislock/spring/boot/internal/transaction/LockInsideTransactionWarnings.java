@@ -66,7 +66,7 @@ public final class LockInsideTransactionWarnings {
 
     public void warnIfInsideTransaction(ContextView context, String key, LockOptions options) {
         String reactive = reactiveTransactionName(context);
-        String transactionName = reactive != null || isDetachedFromCallerTransaction(context) ? reactive
+        String transactionName = reactive != null || isDetachedWork(context) ? reactive
                 : threadBoundTransactionName();
         if (transactionName != null && !isHeldByEnclosingWork(context, key)
                 && tryRecordWarning(transactionName, options.name())) {
@@ -99,7 +99,7 @@ public final class LockInsideTransactionWarnings {
      * Returns whether the lock is for work that {@link #withoutCallerTransaction} has marked. A blocking transaction on
      * the current thread is then no reason to warn.
      */
-    private static boolean isDetachedFromCallerTransaction(ContextView context) {
+    private static boolean isDetachedWork(ContextView context) {
         // A flight may begin its own transaction and acquire another lock there. That inner lock needs the warning, but
         // inherits the marker. So the marker does not count under a lock.
         return context.hasKey(LockInsideTransactionWarnings.class) && WorkScope.current(context) == null;
