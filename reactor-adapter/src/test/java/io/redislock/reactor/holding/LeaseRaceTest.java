@@ -54,7 +54,7 @@ class LeaseRaceTest {
     @Test
     void lossAndReleaseAreToldAsOneOfTheTwo() throws Exception {
         for (int round = 0; round < ROUNDS; round++) {
-            events.names().clear();
+            events.clear();
             RedisLock lock = locks.acquire("key").block();
             CompletableFuture<LockLoss> lost = new CompletableFuture<>();
             lock.lost().subscribe(lost::complete, lost::completeExceptionally, () -> lost.complete(null));

@@ -6,15 +6,20 @@ import io.redislock.LockUnavailableException;
 import io.redislock.testsupport.Await;
 import java.time.Duration;
 import java.util.List;
-import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 
 /** Notes what a listener is told, in order. */
 public final class EventLog implements LockListener {
 
-    private final List<String> names = new CopyOnWriteArrayList<>();
+    private final Queue<String> names = new ConcurrentLinkedQueue<>();
 
     public List<String> names() {
-        return names;
+        return List.copyOf(names);
+    }
+
+    public void clear() {
+        names.clear();
     }
 
     /** Waits until the listener was told this. */
