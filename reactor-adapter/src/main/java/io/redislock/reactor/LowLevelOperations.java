@@ -142,7 +142,7 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
     /** A cancel does not stop the release. */
     Mono<Boolean> release(LockKey key, String value) {
         if (ExpectedLockDeletionMarker.isAnyOwnerMarker(value)) {
-            return Mono.fromSupplier(() -> !closing.isClosed() && leases.tryDeleteCacheLock(key));
+            return Mono.fromSupplier(() -> !closing.isClosed() && leases.trySubmitDeletion(key));
         }
         return signals.publishOrReleaseIfCancelled(key, () -> new PlainSource<>(releasing(key, value), () -> { }));
     }

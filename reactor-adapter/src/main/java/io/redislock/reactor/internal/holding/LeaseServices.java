@@ -84,7 +84,7 @@ public final class LeaseServices {
     }
 
     /** See {@link CacheEvictionLoadLockDeleter#trySubmitDeletion}. */
-    public boolean tryDeleteCacheLock(LockKey key) {
+    public boolean trySubmitDeletion(LockKey key) {
         return evictor.trySubmitDeletion(key);
     }
 

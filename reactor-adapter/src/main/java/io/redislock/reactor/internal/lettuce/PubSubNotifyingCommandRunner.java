@@ -44,7 +44,7 @@ record PubSubNotifyingCommandRunner(Connections connections) {
         return call.apply(request)
                 .doOnNext(accepted -> pubSub.onPublishingScriptAccepted())
                 .onErrorResume(StoreFailure.class,
-                        failure -> !pubSub.mayForbidPublishing(failure.getCause())
+                        failure -> !pubSub.couldBePublishRejection(failure.getCause())
                         ? Mono.error(failure)
                         : fallBackAndMarkIfResent(failure, withoutPublishing)
                                 .doOnNext(accepted -> pubSub.onPublishingRejected(failure)));

@@ -147,7 +147,7 @@ public final class PubSubFallbackWaiterNotifier {
      * An unrecognized error counts too, because a proxy that inspects scripts rejects them in its own words. It counts
      * only until a script that publishes has been accepted, because such a proxy would reject them all.
      */
-    public boolean mayForbidPublishing(@Nullable Throwable failure) {
+    public boolean couldBePublishRejection(@Nullable Throwable failure) {
         return failure instanceof RedisCommandExecutionException
                 && (isUnsupportedOrDenied(failure) || !scriptAccepted
                         && RedisErrorKind.of(failure) == RedisErrorKind.OTHER);
