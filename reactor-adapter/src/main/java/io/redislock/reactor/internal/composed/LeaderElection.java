@@ -78,10 +78,12 @@ public final class LeaderElection {
             return GuardedWork.<T>many(Mono.defer(() -> current[0].acquireLeadership()), LockOptions.defaults(), work)
                     // Keep retryWhen around both the acquisition and the work. Around the acquisition alone, retryWhen
                     // could discard a lock that arrives during a cancellation. That lock would never be released.
+                    // onErrorStop() keeps an onErrorContinue downstream from swallowing a failure that is not retried.
                     .retryWhen(Retry.from(failures -> failures.map(Retry.RetrySignal::failure).concatMap(failure -> {
                         if (!current[0].isElectionOrLeaseLost(failure) || current[0].isEndedByClosing(failure)) {
                             // RetrySpec.filter is not used, because a RetrySpec would throw a fatal error, such as a
-                            // LinkageError, and the subscriber would get no signal.
+                            // LinkageError, and the subscriber would get no signal. Without hide(), concatMap would
+                            // evaluate this Mono inline, and throw such an error too.
                             return Mono.error(failure).hide();
                         }
                         current[0] = current[0].nextCycleAfterBackoff();
@@ -101,6 +103,7 @@ public final class LeaderElection {
         return new ElectAndLeadCycle(Mono.just(0L), 0);
     }
 
+    /** This class is public because the Kotlin extensions, which are in another package, run the cycles themselves. */
     public final class ElectAndLeadCycle {
 
         private final Mono<Long> startDelay;
@@ -132,8 +135,10 @@ public final class LeaderElection {
         }
 
         /**
-         * An election that starts while the locks are closing fails at once. Its error is delayed, so that a caller's
-         * {@code retry()} does not become a busy loop.
+         * Passes on the failure of an election. Of several failures in a row, only the first is logged.
+         *
+         * <p>An election that starts while the locks are closing fails at once. Its error is delayed, so that a
+         * caller's {@code retry()} does not become a busy loop.
          */
         private Mono<RedisLock> onElectionFailed(Throwable failure) {
             if (failedElections == 0 && isElectionOrLeaseLost(failure) && !isEndedByClosing(failure)) {
@@ -145,7 +150,11 @@ public final class LeaderElection {
                     : error;
         }
 
-        /** Returns false for an invalid argument, or an error of the work itself. */
+        /**
+         * Returns true if the failure means that the election did not get the lock, or that a loss or closing has ended
+         * the term. Another cycle then follows, unless the locks are closing. Returns false for an invalid argument, or
+         * an error of the work itself.
+         */
         public boolean isElectionOrLeaseLost(Throwable failure) {
             RedisLock wonLock = leaderLock;
             if (wonLock == null) {
@@ -158,8 +167,9 @@ public final class LeaderElection {
         }
 
         public boolean isEndedByClosing(Throwable failure) {
-            // Closing can also cause an overflow. If the leader runs a withLock on each tick of a Flux.interval, those
-            // calls stall during closing, so the interval runs out of demand and fails.
+            // Closing can also cause an overflow. A leader's new calls fail during closing, but their errors are held
+            // back until the term ends (ShutdownPhaseTracker.failAfterLeaderTerm). If the leader runs a withLock on
+            // each tick of a Flux.interval, those calls pile up, so the interval runs out of demand and fails.
             return isClosing() && (isElectionOrLeaseLost(failure) || Exceptions.isOverflow(failure));
         }
 

@@ -12,8 +12,9 @@
  *
  * <p><b>{@code RedisLock.usingWhen}.</b> This call takes the same steps as {@code withLock}, but with the application's
  * operators between the engine and the work. Its <i>acquisition</i> is the application's {@code Mono}, which may
- * acquire several locks although it emits only one. Read {@code UsingWhenLocksToRelease} first. Where {@code withLock}
- * gives the {@code WorkSubscriber} a single handle, {@code usingWhen} gives it a {@code UsingWhenLockLossGuard}.
+ * acquire several locks although it emits only one. Because those operators can drop a lock, the engine reports each
+ * grant to the call's {@code UsingWhenLocksToRelease}; read that class first. Where {@code withLock} gives the
+ * {@code WorkSubscriber} a single handle, {@code usingWhen} gives it a {@code UsingWhenLockLossGuard}.
  */
 @NullMarked
 package io.redislock.reactor.internal.composed;

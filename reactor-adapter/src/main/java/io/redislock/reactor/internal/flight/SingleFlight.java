@@ -15,12 +15,24 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * Creates the {@code Mono} of a {@link ReactiveRedisLocks#singleFlight} call. The engine makes <i>coalesced</i> calls,
- * which share a flight. The interface's default method makes <i>independent</i> calls, each of which takes the lock
- * itself after a miss. In both cases, invalid arguments throw before any subscription.
+ * Creates the {@code Mono} of a {@link ReactiveRedisLocks#singleFlight} call. A call first runs {@code lookup}. After a
+ * miss, the lock is taken and {@code lookup} runs again, because an earlier holder may have stored the value meanwhile.
+ * If that misses too, {@code compute} runs. Invalid arguments throw before any subscription.
+ *
+ * <p>The engine makes <i>coalesced</i> calls, which share a flight ({@link SingleFlightExecution}). The flight
+ * subscribes on its own, so a caller's cancel does not reach it directly, but only removes that caller. The first
+ * caller's maximum wait limits the flight's wait for the lock. Each later caller has its own timer, which limits its
+ * whole wait for the result.
+ *
+ * <p>The interface's default method makes <i>independent</i> calls, each of which takes the lock itself.
  */
 public final class SingleFlight {
 
+    /**
+     * The key under which a computation's Reactor context holds its lock. If the computation calls {@code singleFlight}
+     * again for the same lock and misses, the inner call finds the context entry, and so detects that it would wait for
+     * itself.
+     */
     private record SelfDeadlockDetectionKey(ReactiveRedisLocks locks, String key) {
     }
 
@@ -53,6 +65,8 @@ public final class SingleFlight {
     public static <T> Mono<T> createIndependentCall(ReactiveRedisLocks locks, String key, LockOptions options,
             Mono<T> lookup, Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
         ValueLookupAndComputation<T> loader = createLoader(locks, key, options, lookup, compute);
+        // singleFlight promises that a computation that has begun finishes. This call has no flight to shield the
+        // computation from the caller's cancel, so it needs finishOnCancel, whatever the caller's options say.
         LockOptions callOptions = options.finishOnCancel();
         Function<RedisLock, Mono<T>> work = lock -> loader.lookUpOrCompute(lock, () -> true);
         // withLock and acquireOrFail are called now, on the caller's thread, and not on subscription. A decorator of
@@ -61,6 +75,8 @@ public final class SingleFlight {
         Mono<RedisLock> acquisition = locks.acquireOrFail(key, callOptions.aroundWork());
         return callWithHooks(hooks -> {
             Mono<RedisLock> wrapped = hooks.decorateAcquisition.apply(acquisition);
+            // If no hook has wrapped the acquisition, use withLock, as the default method promises to decorators.
+            // Otherwise build the same call around the wrapped acquisition, which withLock cannot be given.
             return loader.lookUpOrElse((wrapped == acquisition ? plain : GuardedWork.one(wrapped, callOptions, work))
                     .contextWrite(hooks.detachContext).onErrorResume(LockNotAcquiredException.class,
                             loader::lookUpOrFail));
@@ -86,7 +102,11 @@ public final class SingleFlight {
         });
     }
 
-    /** Takes the hooks out of the context, or a nested {@code singleFlight} would apply them too. */
+    /**
+     * Takes the hooks out of the context, or a nested {@code singleFlight} would apply them too. It also keeps an
+     * enclosing {@code RedisLock.usingWhen} from taking over the locks that are acquired within the call, because
+     * {@code singleFlight} releases its lock itself.
+     */
     private static <T> Mono<T> callWithHooks(Function<LocksDecoratorHooks, Mono<T>> call) {
         return Mono.deferContextual(context -> call.apply(LocksDecoratorHooks.of(context))
                 .contextWrite(inner -> CallContext.withoutUsingWhenOwnership(inner.delete(LocksDecoratorHooks.class))));

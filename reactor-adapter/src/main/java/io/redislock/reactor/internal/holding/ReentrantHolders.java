@@ -33,7 +33,9 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
 
     /**
      * A holder that is {@code LEFT_WHILE_HELD} ended while the lease was valid and other holders were open. One that is
-     * {@code LEFT_AFTER_LOSS} ended after a loss, while another holder's work was still running.
+     * {@code LEFT_AFTER_LOSS} ended after a loss, while another holder's work was still running. One that is
+     * {@code LEFT_LAST} must release the key. After a loss, it need not really be the last: holders from a plain
+     * {@code acquire} may still be open, and can become {@code LEFT_LAST} too.
      */
     private enum HolderExitStatus { OPEN, LEFT_WHILE_HELD, LEFT_AFTER_LOSS, LEFT_LAST }
 
@@ -87,7 +89,11 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         }
     }
 
-    /** Returns false if a revoked holder is a plain {@code acquire}, whose code the engine cannot see. */
+    /**
+     * Returns whether the work of every revoked holder counts as stopped, according to
+     * {@link WorkScope#wasStoppedByRevocation}. A plain {@code acquire} never does, because the engine cannot see its
+     * code.
+     */
     boolean hasRevokedWorkStopped() {
         return allHolders().stream().filter(holder -> holder.revoked).map(holder -> holder.work)
                 .allMatch(work -> work != null && work.wasStoppedByRevocation());
@@ -139,7 +145,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     }
 
     /**
-     * Must not refer to the call's handle, because a forgotten release is detected by the handle's garbage collection.
+     * One call that uses the lease. This object must not refer to the call's handle, because a forgotten release is
+     * detected by the handle's garbage collection.
      */
     public final class Holder {
 
@@ -174,7 +181,10 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
             return nested;
         }
 
-        /** Returns true if this holder was the last, and so must release the key. It may be called repeatedly. */
+        /**
+         * Ends this holder, and returns true if it was the last, and so must release the key. A repeated call returns
+         * the same result. The key is still released only once, because {@link HolderRelease} begins only once.
+         */
         public boolean endAndCheckIfLast(boolean leaseHeld) {
             synchronized (ReentrantHolders.this) {
                 if (isOpen()) {
@@ -211,9 +221,9 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         }
 
         /**
-         * Makes the drain wait for {@code release} if a leader's work made this call. A {@code withLock} emits its
-         * result only after the release, so the finished result would be lost if closing cancelled the leader's work
-         * meanwhile.
+         * Makes the drain wait for {@code release} if a leader's work made this call. The wait ends at
+         * {@code drainTimeout} at the latest. A {@code withLock} emits its result only after the release, so the
+         * finished result would be lost if closing cancelled the leader's work meanwhile.
          */
         public <T> Mono<T> delayDrainIfLeaderJob(Mono<T> release) {
             return !leaderJob ? release : Mono.defer(() -> {

@@ -47,6 +47,10 @@ public final class KeyChangeSubscriptions {
     private static final class ChannelState {
 
         private State state = State.SUBSCRIBING;
+        /**
+         * Whether this process still wants the next message. It is set when this process reads the key and has to go on
+         * waiting, and cleared when a message reports another process's change.
+         */
         private boolean busySinceLastMessage;
         private long lastReadNanos;
     }
@@ -149,6 +153,11 @@ public final class KeyChangeSubscriptions {
         }
     }
 
+    /**
+     * Handles a message. Another process's change is reported if the key was found busy since the last such message,
+     * and otherwise ends the subscription. This process's own change is never reported, and ends the subscription
+     * unless the key still has a waiter.
+     */
     public void reportChangeOrUnsubscribe(String key, boolean isOwnChange) {
         if (!isOwnChange && tryClearBusySinceMessage(key)) {
             watcher.changed(key);
@@ -225,6 +234,10 @@ public final class KeyChangeSubscriptions {
         idle.stream().filter(isKeyOnServer.and(watcher::isAwaited).negate()).forEach(this::unsubscribeIfSubscribed);
     }
 
+    /**
+     * Forgets all subscriptions, and tells the watcher to expect no more notifications for this server's keys. Closing
+     * is final: the disposed timer doubles as the flag that keeps {@link #startAcceptingSubscriptions} from reopening.
+     */
     public void close() {
         boolean wasOpen;
         synchronized (this) {

@@ -19,17 +19,26 @@ import reactor.core.scheduler.Schedulers;
  */
 final class SpareThreadPoolRegistry {
 
-    /** A little more than the 200 request threads of a typical servlet container. */
+    /**
+     * The normal maximum size of one pool, which {@link #poolForNestingLevel} raises for nested functions. It is a
+     * little more than the 200 request threads of a typical servlet container.
+     */
     static final int THREADS_PER_LEVEL = 256;
 
     private static final AtomicInteger THREAD_COUNTER = new AtomicInteger();
     /** Called by reflection, because the library is compiled for Java 17. */
     private static final @Nullable Method IS_VIRTUAL_METHOD = findIsVirtualMethod();
 
+    // Neither kind of thread inherits thread-locals, because it serves all callers and not only its creator.
     private static final SpareThreadPoolRegistry PLATFORM =
             new SpareThreadPoolRegistry(task -> new Thread(null, task, "", 0, false));
+    /** This is the same instance as {@link #PLATFORM} if the JVM has no virtual threads. */
     private static final SpareThreadPoolRegistry VIRTUAL = createVirtualIfSupported();
 
+    /**
+     * The number of blocking functions of level 0 that are running on this instance's kind of thread, whether spare or
+     * not. {@link BlockingWorkThreadMarker} counts them.
+     */
     final AtomicInteger runningTopLevelFunctions = new AtomicInteger();
     private final ThreadFactory factory;
     private final Map<Integer, SpareThreadPool> poolsByLevel = new ConcurrentHashMap<>();

@@ -14,8 +14,12 @@ import reactor.util.context.Context;
 
 /**
  * Restores the caller's thread-locals around each signal, which may arrive on another caller's thread, such as the one
- * that has just released the lock. It restores the {@link BlockingWorkThreadMarker} on every thread, and the trace only
- * where {@link CallerTracingContext} allows it.
+ * that has just released the lock. The {@link BlockingWorkThreadMarker}, by which nested calls are recognized, is
+ * restored on every thread.
+ *
+ * <p>The trace ({@link CallerTracingContext}) is restored only on a connection's event loop, or on the application's
+ * scheduler or a spare thread that stands in for it. Any other thread may have a trace of its own. It would lose that
+ * trace, because some tracing agents clear the thread-local after a restore.
  *
  * <p>This subscriber is the last operator of every call. It passes on every signal, even after a cancel, so it cannot
  * drop an acquired lock.
@@ -69,6 +73,7 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
                         configured != null);
                 signals.subscribingThread = Thread.currentThread();
                 // A blocking function may occupy a thread of the configured scheduler while it waits for this result.
+                // Delivering the result on that scheduler could then deadlock, so spare threads are used instead.
                 call.apply(configured == null ? null : signals.chooseDeliveryScheduler(configured, key))
                         .subscribe(signals);
                 signals.subscribingThread = null;
@@ -83,6 +88,10 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
         return work == null || key == null ? unblocked : new SlowDeliveryWarningScheduler(unblocked, work, key);
     }
 
+    /**
+     * Runs each directly scheduled task as a {@link QueuedLockHolderTask}, which warns if it waits long for a thread.
+     * Workers bypass that warning, and so would an operator that uses one, such as {@code Flux.publishOn}.
+     */
     private record SlowDeliveryWarningScheduler(Scheduler scheduler, WorkScope work, String key) implements Scheduler {
 
         @Override

@@ -6,9 +6,12 @@ import java.nio.charset.StandardCharsets;
 /**
  * Makes a name, such as that of a Pub/Sub channel, hash to the same Cluster slot as a given key.
  *
- * <p>The usual method, putting the key into the name as a hash tag, fails if the key contains stray braces. This class
- * appends a suffix instead. A slot is a CRC, so flipping a given bit of the suffix always flips the same bits of the
- * slot, whatever precedes the suffix. One table therefore serves all names.
+ * <p>If a name has a hash tag, which is text between braces, Redis hashes only that text. The usual method is therefore
+ * to put the key into the name as a hash tag. That fails if the key contains stray braces: for the key
+ * <code>a}b</code>, the tag would end after {@code a}.
+ *
+ * <p>This class appends a suffix instead. A slot is a CRC, and a CRC is linear: flipping a given bit of the suffix
+ * always flips the same bits of the slot, whatever precedes the suffix. One table therefore serves all names.
  *
  * <p>The calculation must not change, because other versions of the library must get the same names.
  */
@@ -30,11 +33,17 @@ public final class SameSlotNames {
     private SameSlotNames() {
     }
 
+    /**
+     * Returns the given name if it is in the key's slot already, as with a shared hash tag. Otherwise adds a suffix.
+     */
     public static String inSlotOf(String name, String key) {
         return slotOf(name) == slotOf(key) ? name : appendSlotSuffix(name, key);
     }
 
-    /** The name must contain no braces other than those of the key. */
+    /**
+     * The name must contain no braces other than those of the key. Other braces could form a different hash tag, and
+     * the suffix would then have no effect on the slot.
+     */
     public static String appendSlotSuffix(String name, String key) {
         return name + encodeSuffix(SUFFIX_BITS_BY_DIFFERENCE[slotOf(name + encodeSuffix(0)) ^ slotOf(key)]);
     }

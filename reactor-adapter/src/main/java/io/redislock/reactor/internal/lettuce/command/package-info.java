@@ -9,11 +9,13 @@
  * <li>A lock is acquired with {@code SET NX GET} and {@code PTTL} once the session has seen the acquire script run,
  *     which proves that a release by script would work too. Fenced locks, and all locks on Redis before 7.0, are always
  *     acquired by a script.
- * <li>A lock is released with a {@link ConditionalDeleteCommand} once a probe with it has succeeded, and otherwise by a
- *     script.
+ * <li>A lock is released with a {@link ConditionalDeleteCommand} (Redis's {@code DELEX} or Valkey's {@code DELIFEQ})
+ *     once a probe with it has succeeded, and otherwise by a script.
  * <li>A lock is always extended by a script, because {@code SET IFEQ} can shorten a lease and fails when the server's
  *     memory is full.
  * </ul>
+ *
+ * <p>{@link SameSlotNames} puts a name that belongs to a key, such as its Pub/Sub channel, into the key's Cluster slot.
  */
 @NullMarked
 package io.redislock.reactor.internal.lettuce.command;

@@ -23,9 +23,10 @@ import reactor.core.publisher.Mono;
  * Disconnects from a primary that the Sentinels have replaced, even while that server still answers. An old primary may
  * go on accepting writes for as long as it is cut off from the Sentinels, and for some seconds after any failover.
  *
- * <p>Each Sentinel is polled for its epoch over a connection that stays open, because the manual's ACL does not allow
- * subscribing to its events. {@link OldPrimaryPolicy} evaluates the replies. A Sentinel that does not
- * answer is retried without limit, because it may later be the only one to report a failover.
+ * <p>Each Sentinel is polled for its epoch over a connection that stays open. Subscribing to its events is not an
+ * option, because the ACL rules that {@code docs/operating.md} recommends do not allow it. {@link OldPrimaryPolicy}
+ * evaluates the replies. A Sentinel that does not answer is retried without limit, because it may later be the only one
+ * to report a failover.
  *
  * <p>Other processes acquire locks on the old primary until they notice the failover too. The new primary never learns
  * of those locks, so it would let this process acquire the same ones. After leaving the old primary, this process
@@ -43,7 +44,7 @@ final class OldPrimaryDisconnector {
     private static final Duration SENTINEL_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration RETRY_DELAY_AFTER_REJECTION = Duration.ofSeconds(30);
     private static final Duration WARNING_INTERVAL = Duration.ofMinutes(1);
-    /** A connection on a blocked event loop never closes. */
+    /** Limits the wait for the Sentinel connections to close, because one on a blocked event loop never does. */
     private static final Duration CLOSE_TIMEOUT = Duration.ofMillis(500);
 
     /** The name must not change, because operators filter by it. */
@@ -55,6 +56,7 @@ final class OldPrimaryDisconnector {
     private final RemoteAddressTracker addresses;
     private final OldPrimaryPolicy detector;
     private final BooleanSupplier clientShutDown;
+    /** The most recent connection to each Sentinel, by the Sentinel's index in the URI. */
     private final Map<Integer, SentinelConnection> connections = new ConcurrentHashMap<>();
 
     private OldPrimaryDisconnector(RedisEndpointConnector endpoint, PrimaryConnection server,
@@ -69,7 +71,8 @@ final class OldPrimaryDisconnector {
 
     /**
      * Connects to the primary, and then polls the Sentinels until the connection is closed or the client is shut down.
-     * The returned {@code Mono} must not be cancelled.
+     * The returned {@code Mono} must not be cancelled, or its listener would stay on the client: only a failure to
+     * connect or the end of the polling removes it.
      */
     static Mono<PrimaryConnection> connectAndMonitor(RedisEndpointConnector endpoint,
             Mono<PrimaryConnection> connecting) {
@@ -166,8 +169,9 @@ final class OldPrimaryDisconnector {
         }
 
         /**
-         * Returns the pause before the next poll. A single failure is not logged, because it may be just a quick
-         * restart of the Sentinel.
+         * Returns the pause before the next poll. A poll that is denied or unsupported is repeated after 30 seconds,
+         * and is not logged here. Any other failure is logged only from the second in a row, because a single one may
+         * be just a quick restart of the Sentinel.
          */
         private Duration onPollFailed(Throwable failure) {
             if (RedisErrorKind.of(failure).isUnsupportedOrDenied()) {

@@ -14,7 +14,8 @@ import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Checks whether the heap is nearly full of live data during one backlog.
+ * Checks whether the heap is nearly full of live data during one backlog. Under ZGC and Shenandoah, it delegates to
+ * {@link ConcurrentGcHeapCheck}, and the rules below do not apply.
  *
  * <p>Garbage fills a healthy heap too, so the check reads each memory pool's usage after its last cycle. That figure
  * may be hours old, so the check ignores a pool until its figure differs from the one at the start of the backlog. In a
@@ -36,6 +37,9 @@ import org.jspecify.annotations.Nullable;
  * <li>The check ignores a very large jump in that usage. When G1 runs out of free regions to copy into, it relabels
  *     young regions as old, with all their garbage, although the live data has not grown.
  * </ul>
+ *
+ * <p>An instance is not thread-safe: {@code AdmissionControl} calls it only under its own monitor. The static fields
+ * are volatile, because a background task sets them.
  */
 public final class HeapPressureCheck {
 
@@ -54,8 +58,9 @@ public final class HeapPressureCheck {
     }
 
     /**
-     * Each backlog needs a new predicate, whose argument is the backlog's size. For in-memory locks and simulations,
-     * the predicates always return false, so that their behavior stays deterministic.
+     * Each backlog needs a new predicate, because a predicate remembers its readings of the heap. Its argument is the
+     * backlog's estimated size in bytes. For in-memory locks and simulations, the predicates always return false, so
+     * that their behavior stays deterministic.
      */
     public static Supplier<LongPredicate> nearlyFullCheckFactory(TimeSource time) {
         if (time != TimeSource.SYSTEM) {
@@ -97,6 +102,8 @@ public final class HeapPressureCheck {
         double full = FULL_HEAP_RATIO;
         for (MemoryPoolMXBean pool : pools) {
             MemoryUsage usage = pool.getCollectionUsage();
+            // merge() stores the pool's first figure, and returns that one from then on. A figure that still equals it
+            // may be hours old, so it is ignored.
             if (usage != null && usage.getUsed() == usageAtBacklogStart.merge(pool, usage.getUsed(), (a, b) -> a)) {
                 usage = null;
             }
@@ -122,6 +129,11 @@ public final class HeapPressureCheck {
         return live > full * Runtime.getRuntime().maxMemory();
     }
 
+    /**
+     * Returns whether G1's old generation has grown by more than a promotion could explain. A promotion frees as much
+     * as it moves, so the growth cannot exceed the room that is left ({@code heap - to}). Growth of up to 15% of the
+     * heap is always believed, or the steady growth of a nearly full heap would be ignored too.
+     */
     static boolean isImplausibleIncrease(long from, long to, long heap) {
         return to - from > Math.max((1 - FULL_G1_HEAP_RATIO) * heap, heap - to);
     }

@@ -50,7 +50,8 @@ final class LockedAnnotationScanner {
 
     /**
      * Finds a method that inherits different annotations from unrelated supertypes, such as two interfaces. One
-     * annotation is applied, but the callers of each supertype rely on the lock that it declares.
+     * annotation is applied, but the callers of each supertype rely on the lock that it declares. There is no violation
+     * if the applied lock has all the keys of the others and is at least as strict.
      */
     Optional<AuditViolation> findConflictingAnnotations(Class<?> type) {
         List<Method> all = scan(type).methods();
@@ -92,8 +93,9 @@ final class LockedAnnotationScanner {
 
     private static void scanDeclaredMethods(Class<?> type, Class<?> bean, ScanResult found) {
         try {
-            // A class may carry a composed annotation for its other effects, and get @Locked only as a by-product. That
-            // is harmless if every reactive method has its own @Locked.
+            // @Locked on a class locks nothing, so it is a violation. However, a class may carry a composed annotation
+            // for its other effects, and get @Locked only as a by-product. That is harmless if every reactive method
+            // has its own @Locked.
             if (!findLockedAnnotations(type).isEmpty() && !isEveryReactiveMethodLocked(type)) {
                 found.violations().add(new AuditViolation(type.getName(), "it is on the class, where it locks nothing",
                         "Move the annotation to each method that needs the lock."));
@@ -103,6 +105,8 @@ final class LockedAnnotationScanner {
                 if (locks.isEmpty() || MethodReflection.isCompilerGenerated(method)) {
                     continue;
                 }
+                // This sees only the types scanned so far, so it relies on typeHierarchy listing subtypes first. That
+                // holds for classes, but an interface can come before one that extends it.
                 boolean overridden = found.methods().stream()
                         .anyMatch(other -> MethodReflection.haveSameImplementation(other, method, bean)
                                 && type.isAssignableFrom(other.getDeclaringClass()));
@@ -116,6 +120,8 @@ final class LockedAnnotationScanner {
                 }
             }
         } catch (LinkageError missing) {
+            // Reflection fails for the whole class if one signature names a missing class. The class file can still be
+            // read, so report each @Locked method in it. A class without one is no violation.
             lockedMethodsFromClassFile(type).forEach(method -> found.violations().add(new AuditViolation(
                     type.getName() + "." + method.getMethodName(), "its class cannot be read: " + missing,
                     "Add the missing class to the class path.")));
