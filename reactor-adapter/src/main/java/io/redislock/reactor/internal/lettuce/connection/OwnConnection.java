@@ -89,7 +89,7 @@ public final class OwnConnection extends OwnConnections {
         }
     }
 
-    /** Only warns, because a Redlock on three databases of one server works. */
+    /** A repeated server is no error, because a Redlock on three databases of one server works. */
     public static void warnOfRepeatedServers(List<OwnConnection> redlock) {
         List<String> known = redlock.stream().map(OwnConnection::serverAddress).filter(Objects::nonNull).toList();
         List<String> repeated = known.stream().filter(each -> Collections.frequency(known, each) > 1)
@@ -101,7 +101,7 @@ public final class OwnConnection extends OwnConnections {
         }
     }
 
-    /** Without the database and credentials; {@code null} if the client has no readable address. */
+    /** Returns the address without the database and credentials, or {@code null} if it is unreadable. */
     private @Nullable String serverAddress() {
         RedisURI uri = firstAddress();
         return !hasSentinels() ? hostOrSocket(uri) : "the master " + uri.getSentinelMasterId() + " of the Sentinels "

@@ -224,7 +224,7 @@ final class LockedMethod implements MethodInterceptor {
         return warnings;
     }
 
-    /** Not part of the constructor, because a subclass that shares this method may add the retry annotation. */
+    /** The constructor cannot check this, because a subclass that shares the method may add the retry annotation. */
     void warnIfRetryIsSkipped(Class<?> beanClass) {
         if (skipsAndHolds) {
             SkippedRetryWarning.warnIfRetried(method, beanClass, warnings);
