@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.queue;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.ProcessQueueStore;
+import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.FailedFeatureRetryBackoff;
 import io.redislock.reactor.internal.time.TimeSource;
@@ -102,8 +103,16 @@ public final class CrossProcessQueueManager {
         // The test always uses the same key for this lock, because ACL LOG merges repeated denials only for one key,
         // and would otherwise be flooded. The timer sends it, because the calling thread may hold a monitor.
         time.schedule(() -> queue.renewIfExists(tailKey(key))
-                .subscribe(exists -> failureBackoff.onSuccess(), this::backOffFromQueueing), Duration.ZERO);
+                .subscribe(exists -> failureBackoff.onSuccess(), this::onTestFailed), Duration.ZERO);
         return null;
+    }
+
+    /** The pause grows only while an ACL denies the queue. After an outage, a long one would let processes starve. */
+    private void onTestFailed(Throwable failure) {
+        if (!(failure.getCause() instanceof Unavailable.Denied)) {
+            failureBackoff.restartFirstPause();
+        }
+        backOffFromQueueing(failure);
     }
 
     /**

@@ -56,6 +56,11 @@ public final class FailedFeatureRetryBackoff {
         return Duration.ofNanos(pauseEndNanos - now);
     }
 
+    public synchronized void restartFirstPause() {
+        pauseNanos = firstPauseNanos;
+        pauseEndNanos = time.nanoTime() + firstPauseNanos;
+    }
+
     public boolean hasLastTryFailed() {
         return pauseNanos != 0;
     }
