@@ -96,9 +96,15 @@ public class NeighborBeans {
 
     public static Class<?> retryable(Class<?> bean) throws ClassNotFoundException {
         Class<? extends Annotation> annotation = Class.forName(RESILIENCE + "Retryable").asSubclass(Annotation.class);
+        MethodHandles.Lookup inItsPackage;
+        try {
+            inItsPackage = MethodHandles.privateLookupIn(bean, MethodHandles.lookup());
+        } catch (IllegalAccessException inAnotherModule) {
+            throw new AssertionError(inAnotherModule);
+        }
         return new ByteBuddy().subclass(bean)
                 .annotateType(AnnotationDescription.Builder.ofType(annotation).define("delay", 1L).build()).make()
-                .load(bean.getClassLoader(), ClassLoadingStrategy.UsingLookup.of(MethodHandles.lookup())).getLoaded();
+                .load(bean.getClassLoader(), ClassLoadingStrategy.UsingLookup.of(inItsPackage)).getLoaded();
     }
 
     @Bean
