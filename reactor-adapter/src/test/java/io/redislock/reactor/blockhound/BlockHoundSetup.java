@@ -1,8 +1,15 @@
 package io.redislock.reactor.blockhound;
 
+import io.redislock.LockOptions;
+import io.redislock.reactor.ReactiveRedisLocks;
+import java.lang.StackWalker.StackFrame;
+import java.util.List;
 import java.util.Queue;
+import java.util.Set;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.concurrent.locks.ReentrantReadWriteLock;
+import java.util.concurrent.locks.StampedLock;
 import java.util.stream.Stream;
 import reactor.blockhound.BlockHound;
 import reactor.blockhound.BlockingOperationError;
@@ -14,14 +21,16 @@ import reactor.blockhound.integration.BlockHoundIntegration;
  */
 public final class BlockHoundSetup implements BlockHoundIntegration {
 
-    private static final String CLUSTER_POOL = "io.lettuce.core.cluster.PooledClusterConnectionProvider";
+    private static final Set<Class<?>> LOCKS =
+            Set.of(ReentrantLock.class, ReentrantReadWriteLock.class, StampedLock.class);
+    private static final StackWalker STACK = StackWalker.getInstance(StackWalker.Option.RETAIN_CLASS_REFERENCE);
     private static final Queue<BlockingOperationError> SEEN = new ConcurrentLinkedQueue<>();
 
     @Override
     public void applyTo(BlockHound.Builder builder) {
         builder.blockingMethodCallback(method -> {
-            BlockingOperationError error = new BlockingOperationError(method);
-            if (!isShortLockOfAnother(error)) {
+            if (!STACK.walk(BlockHoundSetup::isLockOfAnother)) {
+                BlockingOperationError error = new BlockingOperationError(method);
                 SEEN.add(error);
                 throw error;
             }
@@ -29,15 +38,22 @@ public final class BlockHoundSetup implements BlockHoundIntegration {
     }
 
     /**
-     * The tests' own executors and clients have such locks too. One that the library runs into is reported. The library
-     * opens none of Lettuce's Cluster connections, so their pool belongs to a test even when no caller is on the stack.
+     * The tests' own executors and clients have short locks too, and an error thrown inside one would corrupt it. A
+     * lock counts as the library's if the library has called it directly, or through the JDK, Lettuce or Netty. Reactor
+     * is not in that list, because the library runs a test's publishers through it.
      */
-    private static boolean isShortLockOfAnother(BlockingOperationError error) {
-        return Stream.of(error.getStackTrace()).map(StackTraceElement::getClassName)
-                .dropWhile(type -> !type.equals(ReentrantLock.class.getName()))
-                .filter(type -> type.equals(CLUSTER_POOL) || !type.matches("(java|io\\.lettuce|io\\.netty)\\..*"))
-                .findFirst().filter(caller -> !caller.startsWith("io.redislock.reactor.internal.")
-                        || caller.matches(".*Test(\\$.*)?")).isPresent();
+    private static boolean isLockOfAnother(Stream<StackFrame> stack) {
+        List<Class<?>> fromLock = stack.<Class<?>>map(StackFrame::getDeclaringClass)
+                .dropWhile(type -> !LOCKS.contains(type.getNestHost())).toList();
+        return !fromLock.isEmpty() && fromLock.stream()
+                .filter(type -> !type.getName().matches("(java|jdk|sun|io\\.lettuce|io\\.netty)\\..*"))
+                .limit(1).noneMatch(BlockHoundSetup::isInLibrary);
+    }
+
+    /** Goes by the jar or folder, because the tests share the library's packages. */
+    private static boolean isInLibrary(Class<?> type) {
+        return Stream.of(ReactiveRedisLocks.class, LockOptions.class).anyMatch(module ->
+                module.getProtectionDomain().getCodeSource().equals(type.getProtectionDomain().getCodeSource()));
     }
 
     /** The calls seen since the last time this was asked. */
