@@ -193,8 +193,10 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
 
     @Override
     public Mono<Void> close() {
-        return ThreadLocalRestoringSubscriber.publishInCallerContext(null,
-                new MonoLosslessPublishOn<>(closed, time.applicationCodeExecutor()));
+        return ThreadLocalRestoringSubscriber.publishInCallerContext(null, Mono.deferContextual(caller -> {
+            holds.reportWorkToDrain(caller);
+            return new MonoLosslessPublishOn<>(closed, time.applicationCodeExecutor());
+        }));
     }
 
     /** Ends what the present phase of closing no longer allows. The last phase cancels the running work. */

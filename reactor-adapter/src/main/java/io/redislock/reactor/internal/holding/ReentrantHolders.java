@@ -105,7 +105,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         return work != null && work.isRevoked() && !work.wasStoppedByRevocation();
     }
 
-    boolean isHeldOnlyForLeadership() {
+    public boolean isHeldOnlyForLeadership() {
         return firstHolder.isLeaderTerm() && !hasOpenHolderMatching(holder -> !holder.isLeaderTerm());
     }
 

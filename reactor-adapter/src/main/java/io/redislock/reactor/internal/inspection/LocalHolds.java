@@ -12,12 +12,19 @@ import java.time.Duration;
 import java.util.Comparator;
 import java.util.List;
 import java.util.OptionalLong;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import reactor.util.context.ContextView;
 
 /** Lists and revokes the leases of one {@code ReactiveRedisLocks}, and lets listeners look up their age. */
 public final class LocalHolds {
+
+    /**
+     * The key under which a caller of {@code close()} may put a {@code Consumer<String>} into its context. If there are
+     * locks that a drain waits for, the consumer gets the key of the oldest.
+     */
+    public static final String ON_WORK_TO_DRAIN = LocalHolds.class.getName() + ".onWorkToDrain";
 
     private final LockTable table;
 
@@ -37,6 +44,12 @@ public final class LocalHolds {
     public List<LocalHold> listHolds() {
         return heldLeases().map(LocalHolds::toLocalHold)
                 .sorted(Comparator.comparing(LocalHold::heldFor).reversed()).toList();
+    }
+
+    public void reportWorkToDrain(ContextView closer) {
+        closer.<Consumer<String>>getOrEmpty(ON_WORK_TO_DRAIN).ifPresent(consumer -> heldLeases()
+                .filter(held -> !held.holders().isHeldOnlyForLeadership())
+                .max(Comparator.comparing(HeldLease::heldDuration)).map(HeldLease::key).ifPresent(consumer));
     }
 
     /** Returns whether any lease on the key was revoked. One that was revoked earlier and is still held counts too. */

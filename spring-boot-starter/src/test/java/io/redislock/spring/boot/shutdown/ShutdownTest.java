@@ -2,6 +2,7 @@ package io.redislock.spring.boot.shutdown;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.micrometer.observation.ObservationRegistry;
 import io.redislock.spring.boot.Contexts;
 import io.redislock.spring.boot.LocalWeb;
 import io.redislock.spring.boot.Locked;
@@ -103,6 +104,29 @@ class ShutdownTest {
             if (failing) {
                 throw new IllegalStateException("The startup fails");
             }
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"false, 0", "true, 1"})
+    @ExtendWith(OutputCaptureExtension.class)
+    void failedStartupReportsTheJobOfALeaderButNotItsTerm(boolean working, int warnings, CapturedOutput log) {
+        Contexts.on(RedisServer.shared()).withPropertyValues(prefix, "working=" + working)
+                .withBean(ObservationRegistry.class, ObservationRegistry::create).withBean(FailingLeader.class)
+                .run(context -> assertThat(context).getFailure().hasRootCauseMessage("The startup fails"));
+
+        assertThat(FlushedLog.read(log).lines()).filteredOn(line -> line.contains("ApplicationRunner"))
+                .hasSize(warnings).allMatch(line -> line.contains("\"job\""));
+    }
+
+    static class FailingLeader {
+
+        FailingLeader(ReactiveRedisLocks locks, @Value("${working}") boolean working) {
+            CompletableFuture<Boolean> started = new CompletableFuture<>();
+            Mono<Object> work = Mono.never().doFirst(() -> started.complete(true));
+            locks.whileLeader("leader", term -> working ? locks.withLock("job", lock -> work) : work).subscribe();
+            assertThat(started).succeedsWithin(Await.PATIENCE);
+            throw new IllegalStateException("The startup fails");
         }
     }
 

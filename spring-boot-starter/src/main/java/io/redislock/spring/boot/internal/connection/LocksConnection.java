@@ -22,6 +22,7 @@ import org.springframework.core.NestedExceptionUtils;
 import org.springframework.core.SpringProperties;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
+import reactor.util.context.ContextView;
 
 /**
  * Connects the locks, and has the instance that is in use at the moment.
@@ -129,11 +130,11 @@ public final class LocksConnection {
     }
 
     /** Closes the locks, and blocks for it, for their drain and close timeouts at most. They may be started again. */
-    void stop() {
+    void stop(ContextView closer) {
         ReactiveRedisLocks locks = halt();
         if (locks != null) {
             try {
-                awaitDespiteInterrupts(locks.close().toFuture());
+                awaitDespiteInterrupts(locks.close().contextWrite(closer).toFuture());
             } catch (ExecutionException failed) {
                 LOG.warn("The connection of the locks could not be closed", failed.getCause());
             }

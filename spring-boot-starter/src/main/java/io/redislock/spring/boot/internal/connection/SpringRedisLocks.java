@@ -12,6 +12,7 @@ import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.flight.SingleFlight;
+import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
@@ -22,12 +23,14 @@ import io.redislock.spring.boot.internal.transaction.LockInsideTransactionWarnin
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.DisposableBean;
 import org.springframework.beans.factory.InitializingBean;
 import org.springframework.context.SmartLifecycle;
 import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
 
 /**
  * The bean: locks that are connected and closed together with Spring's Redis connections.
@@ -169,7 +172,7 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     /** Blocks, so that the connection factory is not stopped, and its client shut down, before this is done. */
     @Override
     public void stop() {
-        connection.stop();
+        connection.stop(Context.empty());
     }
 
     @Override
@@ -185,13 +188,11 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     /** For a context that failed before it could be stopped. */
     @Override
     public void destroy() {
-        List<LocalHold> held = isRunning() ? holds() : List.of();
-        if (!held.isEmpty()) {
-            AsyncLogger.of(ReactiveRedisLocks.class).warn("The startup was aborted while the lock {} was held. Spring "
-                    + "may already have closed beans that its work needs, such as a DataSource. Run such work in an "
-                    + "ApplicationRunner, where the locks drain first", WireText.shown(held.get(0).key()));
-        }
-        connection.stop();
+        Consumer<String> warn = key -> AsyncLogger.of(ReactiveRedisLocks.class).warn("The startup was aborted while "
+                + "the lock {} was held. Spring may already have closed beans that its work needs, such as a "
+                + "DataSource. Run such work in an ApplicationRunner, where the locks drain first",
+                WireText.shown(key));
+        connection.stop(isRunning() ? Context.of(LocalHolds.ON_WORK_TO_DRAIN, warn) : Context.empty());
     }
 
     /**
