@@ -98,9 +98,13 @@ internal suspend fun LeaderElection.ElectAndLeadCycle.serve(
             else -> throw failure
         }
     } catch (cancellation: CancellationException) {
-        if (currentCoroutineContext().isActive) warnThatWorkCancelledItself(cancellation)
+        if (currentCoroutineContext().isActive && !cancellation.abortsFlow()) warnThatWorkCancelledItself(cancellation)
         throw cancellation
     }
+
+/** `first`, `take` and the like stop a flow by throwing this internal exception from `emit`. */
+private fun CancellationException.abortsFlow(): Boolean =
+    javaClass.name == "kotlinx.coroutines.flow.internal.AbortFlowException"
 
 /** A hold may never end, so a loss ends the caller's wait. The release still follows: `cache` passes no cancel on. */
 private fun RedisLock.releaseAfter(holds: Mono<Unit>): Mono<Boolean> =

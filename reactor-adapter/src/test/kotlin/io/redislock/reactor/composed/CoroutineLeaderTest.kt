@@ -24,6 +24,8 @@ import kotlinx.coroutines.flow.first
 import kotlinx.coroutines.flow.flow
 import kotlinx.coroutines.flow.flowOf
 import kotlinx.coroutines.flow.onEach
+import kotlinx.coroutines.flow.take
+import kotlinx.coroutines.flow.takeWhile
 import kotlinx.coroutines.flow.toList
 import kotlinx.coroutines.launch
 import kotlinx.coroutines.withContext
@@ -169,6 +171,21 @@ internal class CoroutineLeaderTest {
 
                 assertThat(tokens).hasSize(3)
                 assertThat(log.with("candidacy")).isEmpty()
+            }
+        }
+
+    @Test
+    fun collectorThatHasEnoughIsNoReasonForThatWarning() =
+        coroutineTest {
+            LoggedLines().use { log ->
+                val elements = flow { locks.whileLeaderAndAwait(KEY) { repeat(3) { emit(it) } } }
+
+                assertThat(elements.first()).isEqualTo(0)
+                assertThat(elements.take(2).toList()).containsExactly(0, 1)
+                assertThat(elements.takeWhile { it < 1 }.toList()).containsExactly(0)
+
+                assertThat(log.with("candidacy")).isEmpty()
+                assertThat(virtual.store.value(KEY)).isEmpty()
             }
         }
 
