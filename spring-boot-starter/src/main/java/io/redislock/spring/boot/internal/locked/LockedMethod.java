@@ -226,7 +226,7 @@ final class LockedMethod implements MethodInterceptor {
 
     /** The constructor cannot check this, because a subclass that shares the method may add the retry annotation. */
     void warnIfRetryIsSkipped(Class<?> beanClass) {
-        if (skipsAndHolds) {
+        if (skipsAndHolds && !suspending) {
             SkippedRetryWarning.warnIfRetried(method, beanClass, warnings);
         }
     }

@@ -9,7 +9,8 @@ import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 
 /**
  * Warns of a retry annotation on a method that has {@code skipIfBusy} and a minimum hold. The annotation of
- * spring-retry is harmless: it retries only thrown exceptions, and a locked method fails through its publisher.
+ * spring-retry is harmless: it retries only thrown exceptions, and a locked method fails through its publisher. The
+ * others treat a suspending function in that way, and so never retry it.
  */
 final class SkippedRetryWarning {
 
