@@ -140,12 +140,26 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
 
     /** Finds the classes that appear in the key like {@code Order@1b6d3586}, even from within another object. */
     List<Class<?>> findClassesWithoutToString(String key) {
-        if (key.indexOf('@') < 0 || !LIKE_OBJECT_TO_STRING.matcher(key).find()) {
+        if (!resemblesObjectToString(key)) {
             return List.of();
         }
         return Stream.<Class<?>>concat(convertedTypes.stream(), reachableObjects().map(Object::getClass))
                 .filter(type -> key.contains(type.getName() + "@") && usesObjectDefaultMethod(type, "toString"))
                 .toList();
+    }
+
+    /** Some classes print their identity hash in a {@code toString()} of their own, such as protobuf's ByteString. */
+    List<Class<?>> findClassesWithIdentityHash(String key) {
+        if (!resemblesObjectToString(key)) {
+            return List.of();
+        }
+        return reachableObjects()
+                .filter(value -> key.contains("@" + Integer.toHexString(System.identityHashCode(value))))
+                .<Class<?>>map(Object::getClass).toList();
+    }
+
+    private static boolean resemblesObjectToString(String key) {
+        return key.indexOf('@') >= 0 && LIKE_OBJECT_TO_STRING.matcher(key).find();
     }
 
     /**

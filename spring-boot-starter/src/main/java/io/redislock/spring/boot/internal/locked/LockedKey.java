@@ -145,6 +145,11 @@ final class LockedKey {
             warnings.warnOnce(type.getTypeName() + " has no toString(), so the key contains its hash code, which may "
                     + "differ between processes", remedy);
         }
+        for (Class<?> type : parts.findClassesWithIdentityHash(key)) {
+            warnings.warnOnce("the key contains the identity hash of a " + type.getTypeName()
+                            + ", so each instance has a lock of its own",
+                    "Use a text that depends only on its content, such as #id.toStringUtf8() for a ByteString.");
+        }
         if (!spellsNull && parts.keyContainsNullValue(key)) {
             warnings.warnOnce("a null in the key is read as the text \"null\", so all such calls share a lock",
                     "Reject the null before the call, or name a default: (#id ?: 'none').");

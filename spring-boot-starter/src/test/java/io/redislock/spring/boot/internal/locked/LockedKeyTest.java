@@ -109,8 +109,29 @@ class LockedKeyTest {
         assertThat(log).containsOnlyOnce("Renaming.pay").contains(warning);
     }
 
+    static Stream<Arguments> ownTextsWithAnIdentityHash() {
+        return Stream.of(
+                arguments("'order:' + #id", new Bytes(7)),
+                arguments("#id.toString()", new Bytes(7)),
+                arguments("'order:' + #id.part + 'a'", new Composite(new Bytes(7))),
+                arguments("'order:' + #id", new Composite(List.of(new Bytes(7)))));
+    }
+
+    @ParameterizedTest
+    @MethodSource("ownTextsWithAnIdentityHash")
+    void identityHashInAnOwnToStringIsKeptWithOneWarning(String expression, Object id, CapturedOutput log) {
+        LockedKey key = key(expression);
+
+        assertThat(key.of(new Object[] {id})).isEqualTo(key.of(new Object[] {id}))
+                .singleElement().asString().contains("<Bytes@");
+        assertThat(log).containsOnlyOnce("Renaming.pay").contains("identity hash", Bytes.class.getName());
+    }
+
     static Stream<Arguments> sound() {
         return Stream.of(
+                arguments("'user:' + #id", "Ada@example.org", "user:Ada@example.org"),
+                arguments("'order:' + #id.size", new Bytes(7), "order:7"),
+                arguments("'Shop@1f:' + #id.size", new Bytes(7), "Shop@1f:7"),
                 arguments("'order:' + #orderId", 7, "order:7"),
                 arguments("'{id}:' + #a0", 7, "{id}:7"),
                 arguments("'{identity}:report'", 7, "{identity}:report"),
@@ -273,6 +294,15 @@ class LockedKeyTest {
         @Override
         public int hashCode() {
             return 7;
+        }
+    }
+
+    /** Its text resembles that of protobuf's {@code ByteString}. */
+    record Bytes(int size) {
+
+        @Override
+        public String toString() {
+            return "<Bytes@%x size=%d>".formatted(System.identityHashCode(this), size);
         }
     }
 
