@@ -57,6 +57,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     private final @Nullable Scheduler scheduler;
     private final String keyPrefix;
     private final LockOptions defaults;
+    private final Duration drainTimeout;
     private final LowLevelOperations lowLevel;
     private final LocalHolds holds;
     private final Mono<Void> closed;
@@ -81,11 +82,11 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.scheduler = settings.scheduler();
         this.keyPrefix = settings.keyPrefix();
         this.defaults = settings.defaults();
+        this.drainTimeout = settings.drainTimeout();
         requireSupported(defaults);
         this.lowLevel = new LowLevelOperations(store, time, closing, signals, leases, table, defaults);
         Disposable threads = time.applicationCodeExecutor().retainThreads();
-        this.closed = closing.drainAndClose(settings.drainTimeout(), settings.closeTimeout(),
-                        () -> dismiss(settings.drainTimeout()))
+        this.closed = closing.drainAndClose(drainTimeout, settings.closeTimeout(), this::dismiss)
                 .doOnTerminate(outages::stopRecordingFailures)
                 .then(Mono.defer(store::close))
                 .doOnTerminate(leases::stopTimersAndFlushWarnings)
@@ -200,7 +201,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     }
 
     /** Ends what the present phase of closing no longer allows. The last phase cancels the running work. */
-    private void dismiss(Duration drainTimeout) {
+    private void dismiss() {
         if (closing.isClosed()) {
             WorkCancelledByCloseWarning unfinished = new WorkCancelledByCloseWarning();
             table.inspect(unfinished::countIfFinishOnCancel, (first, callers) -> { });
@@ -243,6 +244,6 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     public String toString() {
         return "ReactiveRedisLocks[keyPrefix=" + keyPrefix + ", waiting callers "
                 + (store.isWatched(keyPrefix) ? "are woken by Redis" : "rely on " + notifications())
-                + ", " + defaults + ']';
+                + ", " + defaults + ", drainTimeout=" + drainTimeout + ']';
     }
 }

@@ -125,7 +125,8 @@ public class RedisLockAutoConfiguration {
                 properties.applyTo(builder);
                 listeners.forEach(builder::listener);
                 return builder;
-            }, locks -> observed(locks, observations.getIfUnique()), properties.failFast());
+            }, locks -> observed(locks, observations.getIfUnique()), properties.failFast(),
+                    properties.finishMethodsOnCancel());
             SpringRedisLocks bean = new SpringRedisLocks(connection, redis.phase(),
                     Objects.requireNonNullElse(properties.keyPrefix(), ""), properties.lockOptions(), listeners);
             lifecycle.setLocks(bean);

@@ -10,6 +10,8 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisServer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.springframework.aop.framework.autoproxy.BeanNameAutoProxyCreator;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.beans.factory.InitializingBean;
@@ -56,6 +58,21 @@ class LocksBeanTest {
                 Await.until("it is logged", () -> log.getOut().contains(
                         "Locks are ready on Redis at " + redis.getHost() + ":" + redis.getPort()
                                 + ": ReactiveRedisLocks[keyPrefix=shop:, waiting callers are woken by Redis, LockOptions[")));
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "redislock.fail-fast=true, PT0S, false",
+        "redislock.drain-timeout=20s, PT20S, false",
+        "spring.task.scheduling.shutdown.await-termination=true, PT30S, false",
+        "redislock.finish-methods-on-cancel=true, PT0S, true"
+    })
+    void startSaysWhetherWorkMayFinish(String property, String drainTimeout, boolean finishing, CapturedOutput log) {
+        runner.withPropertyValues(property).run(context ->
+                Await.until("it is logged", () -> log.getOut().contains("Locks are ready")));
+
+        assertThat(log.getOut())
+                .contains("drainTimeout=" + drainTimeout + "], finish-methods-on-cancel=" + finishing);
     }
 
     @Test

@@ -48,6 +48,7 @@ public final class LocksConnection {
     private final Supplier<ReactiveRedisLocks.Builder> builders;
     private final UnaryOperator<ReactiveRedisLocks> observed;
     private final boolean failFast;
+    private final boolean finishMethodsOnCancel;
 
     /** Of the time before there are locks, which then report their own. */
     private final OutageReporter outages = OutageReporter.forLocks(TimeSource.SYSTEM, key -> this);
@@ -62,13 +63,15 @@ public final class LocksConnection {
      * @param builders makes a builder on the client of the moment, with all settings
      * @param observed wraps the locks that were connected
      * @param failFast whether {@link #start()} throws when Redis cannot be reached
+     * @param finishMethodsOnCancel only for the log
      */
     public LocksConnection(LettuceSource redis, Supplier<ReactiveRedisLocks.Builder> builders,
-            UnaryOperator<ReactiveRedisLocks> observed, boolean failFast) {
+            UnaryOperator<ReactiveRedisLocks> observed, boolean failFast, boolean finishMethodsOnCancel) {
         this.redis = redis;
         this.builders = builders;
         this.observed = observed;
         this.failFast = failFast;
+        this.finishMethodsOnCancel = finishMethodsOnCancel;
     }
 
     /** The last locks that were connected, also when they are closed; {@code null} until Redis was reached. */
@@ -200,7 +203,8 @@ public final class LocksConnection {
         lastFailure = null;
         outages.onConnected();
         locks.query(HealthQuestion.KEY).subscribe(value -> { }, failure -> { },
-                () -> LOG.info("Locks are ready on Redis at {}: {}", address(), locks.toString()));
+                () -> LOG.info("Locks are ready on Redis at {}: {}, finish-methods-on-cancel={}", address(),
+                        locks.toString(), finishMethodsOnCancel));
     }
 
     private LocksNotStartedException notReached(RedisException unreachable) {
