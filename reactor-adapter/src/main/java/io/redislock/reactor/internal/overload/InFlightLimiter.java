@@ -164,7 +164,7 @@ public final class InFlightLimiter {
     private void markInFlight(QueuedCommand command, long now) {
         command.stateEnteredNanos = now;
         command.inFlight = true;
-        inFlightLimit.shrinkIfUnderused(++inFlight, now);
+        inFlightLimit.adjustToUsage(++inFlight, now);
         if (commandInLastSlot == null && inFlight >= inFlightLimit.limit()) {
             commandInLastSlot = command;
         }
@@ -182,6 +182,7 @@ public final class InFlightLimiter {
             if (measuresLatency) {
                 // A command that failed before it was written skips this block: it says nothing about the server.
                 demoteOutageBacklog(stallClock.currentStallNanos(), now);
+                inFlightLimit.onStallEnded(stallClock.currentStallNanos(), command.timeoutNanos);
                 stallClock.endCurrentStall(now);
                 inFlightLimit.adjustToReplyLatency(now - command.stateEnteredNanos, command == commandInLastSlot,
                         command.timeoutNanos);

@@ -62,15 +62,41 @@ class InFlightLimiterTest {
         List<Integer> lost = new ArrayList<>();
 
         for (int burst = 0; burst < 6; burst++) {
-            inTime = 0;
-            Stream.generate(Call::new).limit(700).forEach(call -> call.sendOrEnqueue(limiter, false));
-            time.advanceTimeBy(Duration.ofSeconds(7));
-            lost.add(700 - inTime);
+            lost.add(lostOfBurst(700));
             arrive(1, 3);
         }
 
         assertThat(lost.get(0)).isPositive();
         assertThat(lost.subList(1, lost.size())).containsOnly(0);
+    }
+
+    @ParameterizedTest
+    @CsvSource({"1500, 1", "3000, 0", "3000, 1", "3000, 20", "8000, 0", "8000, 1"})
+    void stallOfADistantServerCostsNoCallOfALaterBurst(int stallMillis, int quietCallsPerSecond) {
+        roundTripNanos = SECOND * 45 / 100;
+        callSteadily(1, 2);
+        freeAtNanos = now() + SECOND / 1000 * stallMillis;
+        burst(2000);
+        time.advanceTimeBy(Duration.ofMillis(stallMillis).plus(TIMEOUT));
+        callSteadily(quietCallsPerSecond, 3);
+
+        assertThat(lostOfBurst(2000)).isZero();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 100})
+    void slowServerKeepsItsLowLimitThroughAStall(int roundTripMillis) {
+        serviceNanos = SECOND / 200;
+        roundTripNanos = SECOND / 1000 * roundTripMillis;
+        wait = Duration.ofSeconds(10);
+        assertThat(lostOfBurst(700)).isPositive();
+        callSteadily(1, 3);
+        assertThat(lostOfBurst(700)).isZero();
+        freeAtNanos = now() + 3 * SECOND;
+        assertThat(lostOfBurst(700)).isPositive();
+        callSteadily(1, 3);
+
+        assertThat(lostOfBurst(700)).isZero();
     }
 
     @ParameterizedTest
@@ -251,6 +277,20 @@ class InFlightLimiterTest {
         List<Call> calls = Stream.generate(Call::new).limit(size).toList();
         calls.forEach(call -> call.sendOrEnqueue(limiter, false));
         return calls;
+    }
+
+    private int lostOfBurst(int size) {
+        inTime = 0;
+        burst(size);
+        time.advanceTimeBy(Duration.ofSeconds(7));
+        return size - inTime;
+    }
+
+    private void callSteadily(int perSecond, int seconds) {
+        for (int i = 0; i < perSecond * seconds; i++) {
+            time.schedule(() -> burst(1), i * SECOND / perSecond, TimeUnit.NANOSECONDS);
+        }
+        time.advanceTimeBy(Duration.ofSeconds(seconds));
     }
 
     private void onEventLoop(Runnable task) {
