@@ -8,10 +8,12 @@ import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.FailedFeatureRetryBackoff;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReferenceArray;
 import org.jspecify.annotations.Nullable;
+import reactor.core.Exceptions;
 import reactor.util.context.ContextView;
 
 /**
@@ -43,6 +45,7 @@ public final class CrossProcessQueueManager {
     private final ShutdownPhaseTracker shutdown;
     private final FailedFeatureRetryBackoff failureBackoff;
     private final String processIdPrefix;
+    private final AtomicBoolean denialLogged = new AtomicBoolean();
     private final AtomicLong nodeSequence = new AtomicLong();
     private final AtomicInteger activeNodeCount = new AtomicInteger();
     private final AtomicReferenceArray<@Nullable CrossProcessContentionState> recentContention =
@@ -109,7 +112,7 @@ public final class CrossProcessQueueManager {
 
     /** The pause grows only while an ACL denies the queue. After an outage, a long one would let processes starve. */
     private void onTestFailed(Throwable failure) {
-        if (!(failure.getCause() instanceof Unavailable.Denied)) {
+        if (findDenial(failure) == null) {
             failureBackoff.restartFirstPause();
         }
         backOffFromQueueing(failure);
@@ -153,7 +156,19 @@ public final class CrossProcessQueueManager {
 
     void backOffFromQueueing(Throwable failure) {
         failureBackoff.onFailure();
-        LOG.debug("Processes wait for locks without a queue for now: {}", failure.getMessage());
+        Throwable denial = findDenial(failure);
+        if (denial != null && denialLogged.compareAndSet(false, true)) {
+            LOG.warn("Waiting for locks is not fair across processes, because Redis denies a command of their queue: "
+                    + "{}. Grant the documented commands, on a key pattern that ends in *", denial.getMessage());
+        } else {
+            LOG.debug("Processes wait for locks without a queue for now: {}", failure.getMessage());
+        }
+    }
+
+    /** A node sends some commands in pairs, whose failures arrive combined. */
+    private static @Nullable Throwable findDenial(Throwable failure) {
+        return Exceptions.unwrapMultiple(failure).stream().map(Throwable::getCause)
+                .filter(Unavailable.Denied.class::isInstance).findFirst().orElse(null);
     }
 
     /**

@@ -4,6 +4,7 @@ import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.ProcessQueueStore;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.support.LoggedLines;
 import io.redislock.reactor.support.ReactorTimers;
 import io.redislock.reactor.support.VirtualTime;
 import java.lang.reflect.Proxy;
@@ -55,6 +56,18 @@ class QueueBackoffTest {
         failFor("NOPERM No permissions to access a key", Duration.ofMinutes(1));
 
         assertThat(commands).isBetween(3, 5);
+    }
+
+    @Test
+    void denialIsLoggedOnceAndAnOutageIsNot() {
+        try (LoggedLines log = new LoggedLines()) {
+            failFor("LOADING Redis is loading the dataset in memory", Duration.ofMinutes(1));
+            assertThat(log.with("ProcessQueues")).isEmpty();
+
+            failFor("NOPERM No permissions to access a key", Duration.ofMinutes(1));
+
+            assertThat(log.with("ProcessQueues")).singleElement().asString().contains("WARN", "NOPERM");
+        }
     }
 
     private void failFor(String reply, Duration duration) {

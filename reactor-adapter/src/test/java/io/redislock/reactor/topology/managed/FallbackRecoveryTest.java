@@ -83,6 +83,25 @@ class FallbackRecoveryTest {
     }
 
     @Test
+    void deniedQueueIsLoggedOnceForEachInstanceWhileItsFirstCallWaits() {
+        RedisServer server = deployment.closeAfterTest(RedisServer.start("user locks on >secret +@all ~" + KEY));
+        deployment.adminConnection(server).set(KEY, "other");
+        try (LoggedLines log = new LoggedLines()) {
+            for (int instances : new int[] {1, 2}) {
+                ReactiveRedisLocks locks = deployment.locks(Deployment.uriForUser("locks", server.uri()));
+                awaitMode(locks, "client tracking");
+                LongWait wait = LongWait.begin(locks, KEY);
+                Await.until("the denial is logged", () -> log.with("ProcessQueues").size() >= instances);
+                wait.giveUp();
+                locks.close().block(Await.PATIENCE);
+            }
+
+            assertThat(log.with("ProcessQueues")).hasSize(2)
+                    .allSatisfy(line -> assertThat(line).contains("WARN", "not fair", "NOPERM"));
+        }
+    }
+
+    @Test
     void permanentDenialsLeaveOneEntryEachInTheAclLog() {
         RedisServer server = deployment.closeAfterTest(RedisServer.start(ACL_WITHOUT_TRACKING + " resetchannels"));
         ReactiveRedisLocks locks = deployment.locks(RedisURI.create(server.uri()));
