@@ -117,7 +117,8 @@ private suspend fun <T> despiteCancel(
     block: suspend CoroutineScope.(RedisLock) -> T,
 ): T {
     val caller = currentCoroutineContext()
-    caller.ensureActive() // a cancel before deferReleaseOfEnclosingLocks may have released the enclosing locks
+    scope.trackAsFinishingWork(caller.reactor()) { !caller.isActive }
+    caller.ensureActive() // an earlier cancel may have released the enclosing locks, or ended a transaction
     val outcome = runCatching { withContext(NonCancellable) { whileHeld(lock, scope.enclosingLockLosses(), block) } }
     if (!caller.isActive) {
         outcome.onFailure { GuardedWork.logUnawaited(lock, it) }

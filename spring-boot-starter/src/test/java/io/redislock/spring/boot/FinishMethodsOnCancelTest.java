@@ -79,15 +79,15 @@ class FinishMethodsOnCancelTest {
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
     @ExtendWith(OutputCaptureExtension.class)
-    void warningInsideATransactionNamesTheWritesThatOutliveARollback(boolean finishing, CapturedOutput log) {
+    void warningInsideATransactionNamesStaleReads(boolean finishing, CapturedOutput log) {
         onRedis.withPropertyValues("redislock.finish-methods-on-cancel=" + finishing).run(context ->
                 TransactionContextManager.currentContext()
                         .doOnNext(transaction -> transaction.setActualTransactionActive(true))
                         .then(methods(context).mono(key, Mono.empty()))
                         .contextWrite(TransactionContextManager.createTransactionContext()).block(PATIENCE));
 
-        assertThat(FlushedLog.read(log)).containsOnlyOnce("is acquired inside the transaction");
-        assertThat(log.getAll().contains("outlives the rollback")).isEqualTo(finishing);
+        assertThat(FlushedLog.read(log)).containsOnlyOnce("is acquired inside the transaction").contains("stale data")
+                .doesNotContain("outlives the rollback");
     }
 
     @Test

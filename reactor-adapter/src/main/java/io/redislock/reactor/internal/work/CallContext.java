@@ -14,6 +14,7 @@ import reactor.util.context.ContextView;
  * <ul>
  * <li>{@link WorkScope} is set by {@code withLock} for its work. Nested calls, {@code RedisLock.current} and
  *     transactions read it.
+ * <li>{@link WorkTracker} is set by the starter for a transaction or a suspending {@code @Locked} function.
  * <li>{@code UsingWhenLocksToRelease} is set by {@code RedisLock.usingWhen} for its acquisition. It records each
  *     acquired lock, so that one that an operator such as {@code filter} discards is released too.
  * <li>{@link WorkEnd} is set by {@code withLock} for its release. It says that the work has succeeded, so the lease may
@@ -32,8 +33,7 @@ import reactor.util.context.ContextView;
  *     the parent of the work's spans.
  * </ul>
  * The starter adds the keys {@code ContextAndCancellationBridge}, {@code NestedProxyReentrancy},
- * {@code RunningCoroutines}, {@code LockInsideTransactionWarnings} and {@code GuardedTransaction}, which the engine
- * never reads.
+ * {@code LockInsideTransactionWarnings} and {@code GuardedTransaction}, which the engine never reads.
  *
  * <p><b>Thread-locals.</b> A blocking function has no Reactor context, so {@link BlockingWorkThreadMarker} is also kept
  * in a thread-local. The library's other thread-locals, as in {@code EventLoopBudget}, only record what
@@ -144,7 +144,7 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
     }
 
     /**
-     * Returns a context for a call that neither delays the release of its caller's locks nor ends when they end.
+     * Returns a context for a call that neither delays its caller's locks and transaction, nor ends with them.
      *
      * @param forRunningWork see {@link #awaitedByRunningWork}
      */
@@ -152,7 +152,7 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
         CallContext call = of(caller);
         return new CallContext(null, null, false, call.multiKeyCallbacks, call.hasAdmissionPriority,
                 call.awaitedByRunningWork || forRunningWork)
-                .storeIn(caller.delete(WorkScope.class));
+                .storeIn(caller.delete(WorkScope.class).delete(WorkTracker.class));
     }
 
     static Context withWorkScope(Context caller, WorkScope scope) {

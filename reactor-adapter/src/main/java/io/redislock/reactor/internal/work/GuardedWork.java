@@ -53,7 +53,11 @@ public final class GuardedWork {
     public static <T> Mono<T> blocking(Mono<RedisLock> acquisition, LockOptions options,
             LockCallable<? extends T> work, Object original) {
         LockCallable<T> call = lock -> UnfinishedResultWarning.warnIfUnfinished(work.call(lock), original, lock.key());
-        return one(acquisition, options,
+        Mono<RedisLock> marked = Mono.deferContextual(context -> {
+            Objects.requireNonNull(CallContext.of(context).acquiringScope(), "around work").markAsBlockingFunction();
+            return acquisition;
+        });
+        return one(marked, options,
                 lock -> Mono.<T>create(sink -> new BlockingWorkRunner<>(lock, call, sink).start()));
     }
 

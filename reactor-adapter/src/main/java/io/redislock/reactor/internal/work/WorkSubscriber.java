@@ -29,7 +29,8 @@ import reactor.util.context.Context;
  * <li>After a fatal error, such as a {@code LinkageError}, it neither releases the lock nor signals the caller.
  * </ul>
  *
- * <p>The monitor guards only this object's fields. The application's code never runs under it.
+ * <p>The monitor also orders the start of the work and a cancel, which could otherwise release the outer locks, or end
+ * a transaction, before the scope has made them wait for finishing work. The application's code never runs under it.
  */
 final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
 
@@ -84,8 +85,8 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
             wanted = !cancelled;
             scope.begin(guard, this::releaseAndSignalOutcome);
             if (finishOnCancel) {
-                // Mark this inside the monitor, so that a concurrent cancel cannot release the outer locks first.
                 scope.markFinishOnCancel();
+                scope.trackAsFinishingWork(currentContext(), () -> cancelled);
             }
         }
         if (!wanted) {

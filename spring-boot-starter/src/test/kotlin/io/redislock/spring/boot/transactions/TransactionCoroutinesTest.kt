@@ -3,7 +3,10 @@ package io.redislock.spring.boot.transactions
 import io.redislock.spring.boot.Locked
 import io.redislock.testsupport.Await
 import java.time.Duration
+import java.util.concurrent.CountDownLatch
+import java.util.concurrent.Executors
 import kotlinx.coroutines.NonCancellable
+import kotlinx.coroutines.asCoroutineDispatcher
 import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.flow
 import kotlinx.coroutines.flow.toList
@@ -11,10 +14,12 @@ import kotlinx.coroutines.reactor.awaitSingleOrNull
 import kotlinx.coroutines.reactor.mono
 import kotlinx.coroutines.withContext
 import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.Test
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.ValueSource
 import org.springframework.transaction.annotation.Transactional
 import reactor.core.publisher.Mono
+import reactor.core.publisher.Sinks
 
 /** Transactions of suspending functions and flows end before their lock is released. */
 internal class TransactionCoroutinesTest : TransactionFixture() {
@@ -63,6 +68,32 @@ internal class TransactionCoroutinesTest : TransactionFixture() {
         }
     }
 
+    @Test
+    fun commitWaitsForAFinishingFlowWhoseCancelledCollectorHasNotRunYet() {
+        runner().withBean(Ledger::class.java).run { context ->
+            val ledger = context.getBean(Ledger::class.java)
+            val thread = Executors.newSingleThreadExecutor()
+            val threadFreed = CountDownLatch(1)
+            val timeout = Sinks.empty<Void>()
+            val collector = mono(thread.asCoroutineDispatcher()) {
+                ledger.finishingFlow { work.awaitSingleOrNull() }.toList()
+            }
+            steps.pause("work")
+            val call = context.getBean(Accounts::class.java)
+                .lockedTransaction(collector.takeUntilOther(timeout.asMono())).toFuture()
+            steps.awaitStart("work")
+            thread.submit(threadFreed::await)
+
+            timeout.tryEmitEmpty()
+            threadFreed.countDown()
+            steps.resume("work")
+
+            assertThat(call).succeedsWithin(Await.PATIENCE)
+            assertThat(steps.history().replace(" release", "")).isEqualTo("begin work commit")
+            thread.shutdown()
+        }
+    }
+
     private fun call(
         kind: String,
         ledger: Ledger,
@@ -92,6 +123,9 @@ internal class TransactionCoroutinesTest : TransactionFixture() {
         @Locked("'account'")
         @Transactional
         open fun lockedFlow(work: suspend () -> Unit): Flow<Int> = transactionFlow(work)
+
+        @Locked("'account'", reentrant = true, finishOnCancel = true)
+        open fun finishingFlow(work: suspend () -> Unit): Flow<Int> = flow { work() }
 
         @Transactional
         open fun transactionFlow(work: suspend () -> Unit): Flow<Int> =

@@ -4,6 +4,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 
 import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.reactor.internal.work.WorkTracker;
 import kotlin.Unit;
 import kotlin.coroutines.AbstractCoroutineContextElement;
 import kotlin.coroutines.CoroutineContext;
@@ -83,7 +84,7 @@ final class CoroutineEndWatcher extends AbstractCoroutineContextElement
 
     private Disposable holdAndRegister(Function<WorkScope, Disposable> holdScope) {
         WorkScope scope = WorkScope.current(subscriberContext);
-        Disposable registration = RunningCoroutines.registerCoroutine(subscriberContext);
+        Disposable registration = WorkTracker.registerCoroutine(subscriberContext);
         return scope == null ? registration : Disposables.composite(holdScope.apply(scope), registration);
     }
 }

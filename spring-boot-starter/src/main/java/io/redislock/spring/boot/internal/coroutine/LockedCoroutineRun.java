@@ -3,13 +3,16 @@ package io.redislock.spring.boot.internal.coroutine;
 import java.util.function.Function;
 
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.work.WorkTracker;
 import kotlin.Unit;
 import kotlin.coroutines.AbstractCoroutineContextElement;
 import kotlin.coroutines.CoroutineContext;
 import kotlinx.coroutines.BuildersKt;
+import kotlinx.coroutines.CompletableJob;
 import kotlinx.coroutines.CoroutineScopeKt;
 import kotlinx.coroutines.CoroutineStart;
 import kotlinx.coroutines.Dispatchers;
+import kotlinx.coroutines.JobKt;
 import kotlinx.coroutines.NonCancellable;
 import kotlinx.coroutines.reactor.MonoKt;
 import org.jspecify.annotations.Nullable;
@@ -31,7 +34,7 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
     };
 
     private final CoroutineContext callerContext;
-    private final RunningCoroutines coroutines = new RunningCoroutines();
+    private final WorkTracker tracker = new WorkTracker();
     private final Sinks.Empty<Void> endSignal = Sinks.empty();
     private volatile @Nullable RedisLock lock;
 
@@ -44,18 +47,18 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
     public Flux<Object> runUnderLock(LockWrapper lockWrapper, Flux<Object> work) {
         return lockWrapper.wrapInLock(acquired -> {
                     lock = acquired;
-                    return work.contextWrite(coroutines::addToContext);
+                    return work.contextWrite(tracker::addToContext);
                 })
                 // hide() turns off a Reactor shortcut in which then() would throw a fatal error, such as a
                 // LinkageError, instead of passing it to onError.
-                .onErrorResume(failure -> coroutines.awaitAllEnded().then(Mono.error(failure).hide()))
+                .onErrorResume(failure -> tracker.awaitCoroutines().then(Mono.error(failure).hide()))
                 .doOnTerminate(this::unlinkTrackerAndSignalEnd)
                 // hide() keeps doOnTerminate from using its variant for a ConditionalSubscriber, which would throw a
                 // fatal error, such as a LinkageError, instead of passing it to onError.
                 .hide()
                 .doFinally(signal -> {
                     if (signal == SignalType.CANCEL) {
-                        awaitReleaseOrLoss().then(coroutines.awaitAllEnded())
+                        awaitReleaseOrLoss().then(tracker.awaitCoroutines())
                                 .subscribe(null, null, this::unlinkTrackerAndSignalEnd);
                     }
                 });
@@ -83,8 +86,25 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
         return this;
     }
 
+    /**
+     * Cancels the call on the thread that cancels the caller's job. A collector would do so only after its next
+     * dispatch, and a transaction might commit before it knows that it has cancelled finishing work.
+     */
+    public Flux<Object> cancelWithCallerJob(Flux<Object> call) {
+        return Flux.using(() -> JobKt.Job(JobKt.getJob(callerContext)), watch -> {
+            Sinks.Empty<Void> cancellation = Sinks.empty();
+            watch.invokeOnCompletion(cause -> {
+                if (cause != null) {
+                    cancellation.tryEmitEmpty();
+                }
+                return Unit.INSTANCE;
+            });
+            return call.takeUntilOther(cancellation.asMono());
+        }, CompletableJob::complete);
+    }
+
     private void unlinkTrackerAndSignalEnd() {
-        coroutines.unlinkFromEnclosing();
+        tracker.unlinkFromEnclosing();
         endSignal.tryEmitEmpty();
     }
 

@@ -1,6 +1,6 @@
 package io.redislock.spring.boot.internal.transaction;
 
-import io.redislock.spring.boot.internal.coroutine.RunningCoroutines;
+import io.redislock.reactor.internal.work.WorkTracker;
 import org.reactivestreams.Publisher;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
@@ -8,14 +8,14 @@ import reactor.core.publisher.Sinks;
 
 /**
  * One run of a body, which can be cancelled at any time without cancelling Spring's transaction around it. After a
- * cancel, the body may still send statements from another thread, or from coroutines that are unwinding, so
- * {@link #awaitStopped} signals when it has stopped.
+ * cancel, the body may still send statements from another thread, from coroutines that are unwinding, or from finishing
+ * work, so {@link #awaitStopped} signals when it has stopped.
  */
 final class CancellableTransactionBody {
 
     private final Sinks.Empty<Void> cancellation = Sinks.empty();
     private final Sinks.Empty<Void> subscribeReturned = Sinks.empty();
-    private final RunningCoroutines coroutines = new RunningCoroutines();
+    private final WorkTracker tracker = new WorkTracker();
     private volatile boolean cancelled;
     private volatile boolean unfinished;
 
@@ -29,7 +29,7 @@ final class CancellableTransactionBody {
         return emitFatalErrorsAsSignals(method)
                 .doOnTerminate(() -> unfinished = cancelled)
                 .takeUntilOther(cancellation.asMono())
-                .contextWrite(coroutines::addToContext);
+                .contextWrite(tracker::addToContext);
     }
 
     /**
@@ -49,7 +49,12 @@ final class CancellableTransactionBody {
     }
 
     Mono<Void> awaitStopped() {
-        return subscribeReturned.asMono().then(coroutines.awaitAllEnded());
+        return subscribeReturned.asMono().then(tracker.awaitBeforeRollback());
+    }
+
+    /** See {@link WorkTracker#awaitBeforeCommit}. */
+    Mono<Void> awaitBeforeCommit() {
+        return tracker.awaitBeforeCommit();
     }
 
     void cancel() {
@@ -71,8 +76,8 @@ final class CancellableTransactionBody {
         return unfinished;
     }
 
-    /** Must be called when the transaction has ended, to prevent a leak of {@link RunningCoroutines}. */
+    /** Must be called when the transaction has ended, to prevent a leak of {@link WorkTracker}. */
     void unlinkFromEnclosing() {
-        coroutines.unlinkFromEnclosing();
+        tracker.unlinkFromEnclosing();
     }
 }

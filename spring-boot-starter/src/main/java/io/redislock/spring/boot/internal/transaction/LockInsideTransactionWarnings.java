@@ -7,17 +7,15 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.reactor.internal.work.WorkTracker;
 import io.redislock.spring.boot.internal.advice.ContextAndCancellationBridge;
-import io.redislock.spring.boot.internal.coroutine.RunningCoroutines;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.transaction.reactive.TransactionContext;
-import org.springframework.transaction.reactive.TransactionContextManager;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
@@ -35,15 +33,8 @@ public final class LockInsideTransactionWarnings {
     /** Bounds the memory and the log if an application generates the names of locks or transactions dynamically. */
     private static final int MAX_WARNINGS = 1000;
 
-    /**
-     * Spring's context key for suspended transactions is not public. To obtain it, this code lets Spring add its entry
-     * to an empty context.
-     */
-    private static final List<Object> CALLER_CONTEXT_KEYS = Stream.concat(
-            TransactionContextManager.getOrCreateContextHolder().apply(Context.empty()).stream().map(Map.Entry::getKey),
-            Stream.of(TransactionContext.class, GuardedTransaction.class, RunningCoroutines.class,
-                    ContextAndCancellationBridge.class))
-            .toList();
+    private static final List<Object> CALLER_CONTEXT_KEYS = Stream.concat(TransactionContextFork.SPRING_KEYS.stream(),
+            Stream.of(GuardedTransaction.class, WorkTracker.class, ContextAndCancellationBridge.class)).toList();
 
     private final Set<List<String>> reported = ConcurrentHashMap.newKeySet();
     private final String keyPrefix;
@@ -73,8 +64,6 @@ public final class LockInsideTransactionWarnings {
             LOG.warnSynchronouslyIfAllowed("The lock " + WireText.shown(key) + " is acquired inside the transaction of "
                     + transactionName
                     + ", which commits after the lock is released, so the next holder may read stale data. "
-                    + (reactive != null && options.isFinishOnCancel() ? "After a cancel, the work outlives the "
-                            + "rollback, and its later writes are committed alone. " : "")
                     + (reactive != null ? "Acquire the lock first and begin the transaction inside it."
                             : "Work that is passed to the lock runs on another thread, outside this JDBC or JPA "
                             + "transaction, so its writes survive a rollback. Acquire the lock first, outside any "

@@ -2,12 +2,13 @@
  * Makes sure that a reactive transaction has ended before the lock around it is released. Read
  * {@link GuardedTransaction} first: it turns a cancel into a rollback that can be awaited. {@link TransactionAdvisors}
  * and {@link LockHoldingTransactionInterceptor} put it around Spring's transaction advice.
- * {@link LockInsideTransactionWarnings} warns of the opposite nesting.
+ * {@link LockInsideTransactionWarnings} warns of the opposite nesting, in which {@link FinishingWorkSynchronization}
+ * still keeps the transaction atomic.
  *
  * <p>The <i>body</i> is the transactional method itself, without the begin, commit or rollback around it. A cancelled
- * or failed body has <i>stopped</i> once {@code subscribe()} on its publisher has returned and its coroutines have
- * ended. The return matters because its synchronous code runs inside that call. A <i>blocking</i> transaction is bound
- * to a thread, as with JDBC or JPA.
+ * or failed body has <i>stopped</i> once {@code subscribe()} on its publisher has returned, and its coroutines and
+ * finishing work have ended. The return matters because its synchronous code runs inside that call. A <i>blocking</i>
+ * transaction is bound to a thread, as with JDBC or JPA.
  *
  * <p>{@code GuardedTransaction} and {@code LockInsideTransactionWarnings} are also keys in the Reactor context, which
  * only the starter reads.

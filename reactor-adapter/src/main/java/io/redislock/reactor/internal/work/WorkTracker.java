@@ -1,0 +1,135 @@
+package io.redislock.reactor.internal.work;
+
+import io.redislock.LockLostException;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
+import reactor.util.context.Context;
+import reactor.util.context.ContextView;
+
+/**
+ * Tracks what a cancel does not stop at once inside a transaction or a locked call, at any depth: coroutines and
+ * {@link FinishingWork}. Both use the transaction's connection, so the transaction must not end before them.
+ *
+ * <p>A rollback awaits every entry, even one that is not cancelled, because a cancel may still be on its way through a
+ * Kotlin {@code Flow}. A commit awaits only cancelled finishing work. Any other entry then belongs to a job that the
+ * transaction has started without awaiting it.
+ */
+public final class WorkTracker {
+
+    private final Set<Entry> entries = Collections.synchronizedSet(new LinkedHashSet<>());
+    private volatile @Nullable WorkTracker enclosing;
+    private volatile boolean hadFinishingWork;
+
+    public Context addToContext(Context caller) {
+        enclosing = caller.getOrDefault(WorkTracker.class, null);
+        return caller.put(WorkTracker.class, this);
+    }
+
+    /**
+     * Call this when the tracked call or transaction has ended. A Reactor context may keep this tracker alive for
+     * longer, and the link would then keep all outer trackers in memory.
+     */
+    public void unlinkFromEnclosing() {
+        enclosing = null;
+    }
+
+    /** Dispose of the result when the coroutine has ended. */
+    public static Disposable registerCoroutine(ContextView context) {
+        return new Entry(null, trackersIn(context));
+    }
+
+    /** @param transaction a further tracker, which is not in the context */
+    static void register(FinishingWork work, ContextView context, @Nullable WorkTracker transaction) {
+        List<WorkTracker> trackers = trackersIn(context);
+        if (transaction != null) {
+            trackers.add(transaction);
+        }
+        if (!trackers.isEmpty()) {
+            trackers.forEach(tracker -> tracker.hadFinishingWork = true);
+            Entry entry = new Entry(work, trackers);
+            work.scope().whenEnded().subscribe(null, null, entry::dispose);
+        }
+    }
+
+    private static List<WorkTracker> trackersIn(ContextView context) {
+        List<WorkTracker> trackers = new ArrayList<>();
+        WorkTracker innermost = context.getOrDefault(WorkTracker.class, null);
+        for (WorkTracker tracker = innermost; tracker != null; tracker = tracker.enclosing) {
+            trackers.add(tracker);
+        }
+        return trackers;
+    }
+
+    public Mono<Void> awaitCoroutines() {
+        return await(entry -> entry.work == null);
+    }
+
+    public Mono<Void> awaitBeforeRollback() {
+        return Mono.deferContextual(context -> await(entry -> entry.work == null || !entry.work.encloses(context)));
+    }
+
+    /**
+     * Fails with a {@link LockLostException} if a lock around the transaction is lost. That loss stops the finishing
+     * work halfway, and the wait could end before the loss has cancelled the transaction too.
+     */
+    public Mono<Void> awaitBeforeCommit() {
+        return Mono.deferContextual(context -> {
+            if (!hadFinishingWork) {
+                return Mono.empty();
+            }
+            WorkScope scope = WorkScope.current(context);
+            List<LockProtectingWork> locks = scope == null ? List.of() : scope.ownAndEnclosingLocks();
+            return await(entry -> entry.work != null && entry.work.isCancelled() && !entry.work.encloses(context))
+                    .then(Mono.defer(() -> locks.stream().map(LockProtectingWork::errorIfLost).filter(Objects::nonNull)
+                            .findFirst().map(Mono::<Void>error).orElse(Mono.empty())));
+        });
+    }
+
+    /** Includes the entries that are added during the wait. */
+    private Mono<Void> await(Predicate<Entry> awaited) {
+        return Mono.defer(() -> {
+            List<Entry> running = new ArrayList<>(entries).stream().filter(awaited).toList();
+            if (running.isEmpty()) {
+                return Mono.empty();
+            }
+            Mono<Void> ended = Mono.when(running.stream().map(Entry::whenEnded).toList());
+            List<FinishingWork> works = running.stream().map(entry -> entry.work).filter(Objects::nonNull).toList();
+            return FinishingWork.warnIfOverdue(works, ended).then(await(awaited));
+        });
+    }
+
+    /** Belongs to its trackers from its construction to its disposal. */
+    private static final class Entry implements Disposable {
+
+        /** Is {@code null} for a coroutine. */
+        private final @Nullable FinishingWork work;
+        private final List<WorkTracker> trackers;
+        private final Sinks.Empty<Void> end = Sinks.empty();
+
+        Entry(@Nullable FinishingWork work, List<WorkTracker> trackers) {
+            this.work = work;
+            this.trackers = trackers;
+            trackers.forEach(tracker -> tracker.entries.add(this));
+        }
+
+        Mono<Void> whenEnded() {
+            return work == null ? end.asMono()
+                    : work.awaitEndOrLoss(end.asMono()).then(Mono.fromRunnable(this::dispose));
+        }
+
+        @Override
+        public void dispose() {
+            trackers.forEach(tracker -> tracker.entries.remove(this));
+            end.tryEmitEmpty();
+        }
+    }
+}

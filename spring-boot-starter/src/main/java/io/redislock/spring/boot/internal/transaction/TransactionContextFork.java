@@ -1,0 +1,85 @@
+package io.redislock.spring.boot.internal.transaction;
+
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
+import org.springframework.transaction.reactive.TransactionContext;
+import org.springframework.transaction.reactive.TransactionContextManager;
+import org.springframework.transaction.reactive.TransactionSynchronization;
+import reactor.util.context.Context;
+import reactor.util.context.ContextView;
+
+/**
+ * Gives a nested transactional call a copy of its caller's {@code TransactionContext}.
+ *
+ * <p>Spring suspends a transaction, as for {@code REQUIRES_NEW}, by changing the context that all calls share, and
+ * restores it when the inner transaction has ended. But the caller may go on before that, as in the fallback of a
+ * timeout, while the inner transaction waits for its work to stop. The caller's statements would then run on the inner
+ * connection, and be rolled back with it. So Spring suspends only the copy.
+ */
+final class TransactionContextFork {
+
+    /** Spring's keys in the Reactor context. One is not public, so this lets Spring add them to an empty context. */
+    static final List<Object> SPRING_KEYS = newSpringEntries().stream().map(Map.Entry::getKey).toList();
+
+    private final Context callerEntries;
+    private final TransactionContext original;
+    private final Set<TransactionSynchronization> callbacks;
+    private final Map<Object, Object> resources;
+    private final Context copyEntries = newSpringEntries();
+    private final TransactionContext copy = copyEntries.get(TransactionContext.class);
+
+    private TransactionContextFork(Context callerEntries, TransactionContext original,
+            Set<TransactionSynchronization> callbacks) {
+        this.callerEntries = callerEntries;
+        this.original = original;
+        this.callbacks = callbacks;
+        this.resources = new HashMap<>(original.getResources());
+        copy.getResources().putAll(resources);
+        copy.setSynchronizations(callbacks);
+        copy.setActualTransactionActive(original.isActualTransactionActive());
+        copy.setCurrentTransactionName(original.getCurrentTransactionName());
+        copy.setCurrentTransactionReadOnly(original.isCurrentTransactionReadOnly());
+        copy.setCurrentTransactionIsolationLevel(original.getCurrentTransactionIsolationLevel());
+    }
+
+    /** Returns {@code null} if the caller has nothing that Spring could suspend. */
+    static @Nullable TransactionContextFork of(ContextView caller) {
+        Context entries = Context.empty();
+        for (Object key : SPRING_KEYS) {
+            if (!caller.hasKey(key)) {
+                return null;
+            }
+            entries = entries.put(key, caller.get(key));
+        }
+        entries = TransactionContextManager.getOrCreateContext().apply(entries);
+        TransactionContext original = entries.get(TransactionContext.class);
+        Set<TransactionSynchronization> callbacks = original.getSynchronizations();
+        return callbacks == null ? null : new TransactionContextFork(entries, original, callbacks);
+    }
+
+    private static Context newSpringEntries() {
+        return TransactionContextManager.getOrCreateContextHolder()
+                .andThen(TransactionContextManager.getOrCreateContext()).apply(Context.empty());
+    }
+
+    Context contextForAdvice(Context caller) {
+        return caller.putAll(copyEntries.readOnly());
+    }
+
+    /** A body that has joined its caller gets the original back, because the resources that it binds outlive it. */
+    Context contextForBody(Context advice) {
+        if (copy.getSynchronizations() == callbacks) {
+            return advice.putAll(callerEntries.readOnly());
+        }
+        // A ReactiveResourceSynchronization suspends its resource in the context in which it was created.
+        resources.forEach((key, resource) -> {
+            if (!original.getResources().containsKey(key)) {
+                copy.getResources().remove(key, resource);
+            }
+        });
+        return advice;
+    }
+}

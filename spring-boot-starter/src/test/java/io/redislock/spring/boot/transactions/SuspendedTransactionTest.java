@@ -1,0 +1,76 @@
+package io.redislock.spring.boot.transactions;
+
+import static io.redislock.testsupport.Await.PATIENCE;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.redislock.reactor.ReactiveRedisLocks;
+import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.transaction.reactive.ReactiveResourceSynchronization;
+import org.springframework.transaction.reactive.TransactionSynchronizationManager;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
+
+/** Under a lock, a nested transactional call sees what it would in plain Spring, and leaves its caller's alone. */
+class SuspendedTransactionTest extends TransactionFixture {
+
+    private static final String SESSION = "session";
+
+    private final Mono<TransactionSynchronizationManager> manager =
+            TransactionSynchronizationManager.forCurrentTransaction();
+    private final Mono<Object> connection = manager.mapNotNull(its -> its.getResource(steps.getConnectionFactory()));
+    private final Mono<Boolean> hasSession = manager.map(its -> its.hasResource(SESSION));
+    private final Mono<Void> bindSession = manager.doOnNext(its -> {
+        its.bindResource(SESSION, "open");
+        its.registerSynchronization(new ReactiveResourceSynchronization<>("open", SESSION, its) { });
+    }).then();
+
+    @ParameterizedTest
+    @ValueSource(strings = {"direct", "through a joined call", "around finishing work", "inside finishing work"})
+    void fallbackAfterACancelledRequiresNewHasItsOwnConnection(String nesting) {
+        runner().run(context -> {
+            Accounts accounts = context.getBean(Accounts.class);
+            ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);
+            var finishing = locks.defaults().reentrant().finishOnCancel();
+            Mono<Void> inner = switch (nesting) {
+                case "direct" -> accounts.requiresNew(work);
+                case "through a joined call" -> accounts.required(accounts.requiresNew(work));
+                case "around finishing work" -> accounts.requiresNew(locks.withLock(KEY, finishing, lock -> work));
+                default -> locks.withLock(KEY, finishing, lock -> accounts.requiresNew(work));
+            };
+            Sinks.Empty<Void> timeout = Sinks.empty();
+            steps.pause("work");
+            CompletableFuture<Boolean> same = accounts.lockedTransaction(connection.flatMap(own ->
+                    inner.takeUntilOther(timeout.asMono()).then(connection).map(own::equals)
+                            .doOnTerminate(() -> steps.resume("work")))).toFuture();
+            steps.awaitStart("work");
+
+            timeout.tryEmitEmpty();
+
+            assertThat(same).succeedsWithin(PATIENCE).isEqualTo(true);
+        });
+    }
+
+    @Test
+    void resourceThatAJoinedCallBindsOutlivesThatCall() {
+        runner().run(context -> {
+            Accounts accounts = context.getBean(Accounts.class);
+
+            assertThat(accounts.lockedTransaction(accounts.required(bindSession).then(hasSession)).block(PATIENCE))
+                    .isTrue();
+        });
+    }
+
+    @Test
+    void resourceOfAnotherStoreIsSuspendedAndResumed() {
+        runner().run(context -> {
+            Accounts accounts = context.getBean(Accounts.class);
+            var insideAndAfter = accounts.requiresNew(hasSession).concatWith(hasSession).collectList();
+
+            assertThat(accounts.lockedTransaction(bindSession.then(insideAndAfter)).block(PATIENCE))
+                    .containsExactly(false, true);
+        });
+    }
+}

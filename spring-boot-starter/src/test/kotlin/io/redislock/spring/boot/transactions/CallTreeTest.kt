@@ -1,0 +1,110 @@
+package io.redislock.spring.boot.transactions
+
+import io.lettuce.core.RedisClient
+import io.redislock.LockOptions
+import io.redislock.reactor.ReactiveRedisLocks
+import io.redislock.spring.boot.Contexts
+import io.redislock.testsupport.Await
+import io.redislock.testsupport.RedisServer
+import java.nio.file.Path
+import java.util.UUID
+import java.util.concurrent.TimeUnit
+import kotlin.random.Random
+import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.Test
+import org.springframework.beans.factory.BeanFactory
+import org.springframework.r2dbc.connection.R2dbcTransactionManager
+import org.springframework.transaction.reactive.TransactionalOperator
+import reactor.core.publisher.Flux
+import reactor.core.publisher.Mono
+import reactor.core.scheduler.Schedulers
+
+/**
+ * Runs generated programs of locks and transactions on Spring's proxies, a pooled database and Redis. [CallTreeRun] has
+ * the rules, and [CallTreeLimit] the arrangements that are left out. `CONTRIBUTING.md` shows how to run other seeds.
+ */
+internal class CallTreeTest {
+    private val prefix = "${UUID.randomUUID()}:"
+
+    @Test
+    @org.junit.jupiter.api.Timeout(1, unit = TimeUnit.HOURS)
+    fun everyTransactionIsAllOrNothing() {
+        val fresh = System.getProperty("trees")?.toInt()
+        val chosen = System.getProperty("seed")?.toLongOrNull()
+        val first = chosen ?: if (fresh == null) 0 else Random.nextLong(1_000_000_000)
+        val seeds = first until first + (fresh ?: if (chosen == null) FIXED_TREES else 1)
+        println("Seeds $seeds")
+
+        val failures = withDatabase { database ->
+            RedisClient.create(RedisServer.shared().uri()).use { redis ->
+                seeds.groupBy(Setup::of).flatMap { (setup, its) -> runAll(setup, its, database, redis) }
+            }
+        }
+
+        assertThat(failures).withFailMessage { failures.joinToString("\n", "Rules were broken:\n") }.isEmpty()
+    }
+
+    private fun <T> withDatabase(use: (ObservedDatabase) -> T): T {
+        val binaries = System.getProperty("redislock.postgres").orEmpty()
+        if (binaries.isEmpty()) return ObservedDatabase("r2dbc:h2:mem:///trees").use(use)
+        return PostgresServer(Path.of(binaries)).use { postgres ->
+            ObservedDatabase(postgres.start("-c max_connections=${ObservedDatabase.MAX_SIZE + 10}")).use(use)
+        }
+    }
+
+    private fun runAll(setup: Setup, seeds: List<Long>, database: ObservedDatabase, redis: RedisClient): List<String> {
+        val transactions = R2dbcTransactionManager(database)
+        var runner = Contexts.on(RedisServer.shared())
+            .withPropertyValues("redislock.key-prefix=$prefix", *setup.properties)
+            .withUserConfiguration(TransactionFixture.DefaultOrder::class.java)
+            .withBean(R2dbcTransactionManager::class.java, { transactions })
+            .withBean(TransactionalOperator::class.java, { TransactionalOperator.create(transactions) })
+            .withBean("NONE", CallTreeMethods.WithoutTransaction::class.java)
+            .withBean("REQUIRED", CallTreeMethods.Required::class.java)
+            .withBean("REQUIRES_NEW", CallTreeMethods.RequiresNew::class.java)
+        if (setup == Setup.OWN_LOCKS_BEAN) {
+            val patient = LockOptions.defaults().commandTimeout(Await.PATIENCE)
+            val locks = ReactiveRedisLocks.builder(redis).keyPrefix(prefix).defaults(patient)
+            runner = runner.withBean(ReactiveRedisLocks::class.java, { locks.build() })
+        }
+        val failures = mutableListOf<String>()
+        runner.run { beans ->
+            failures += Flux.fromIterable(seeds)
+                .flatMap({ seed ->
+                    Mono.defer { Mono.justOrEmpty<String>(runOne(CallTreeGenerator.generate(seed), beans, database)) }
+                        .subscribeOn(Schedulers.boundedElastic())
+                }, TREES_AT_ONCE)
+                .take(MAX_FAILURES).toIterable()
+        }
+        return failures
+    }
+
+    /** Returns the tree with the rules that it has broken, if there are any. */
+    private fun runOne(tree: CallTree, beans: BeanFactory, database: ObservedDatabase): String? {
+        val locks = beans.getBean(ReactiveRedisLocks::class.java)
+        val run = CallTreeRun(tree, database)
+        val interpreter = CallTreeInterpreter(run, beans)
+        val announced = run.root.whenHeld().then(run.root.interrupt())
+        val cancel = when (tree.mishap) {
+            Mishap.NONE -> Mono.never()
+            Mishap.CANCEL -> announced
+            Mishap.LOST_LOCK -> announced.then(delete(locks, interpreter.keyOf(tree.root.lock!!))).then(Mono.never())
+        }
+        val call = interpreter.withReactor(tree.root, run.root)
+            .doOnError(run::onRootFailure).onErrorComplete()
+            .takeUntilOther(cancel)
+            .contextWrite { it.put(ObservedDatabase.Borrowed::class.java, run.connections) }
+            .toFuture()
+
+        val violations = run.findViolations(call::isDone) { locks.query(it).block(Await.PATIENCE) != null }
+        return if (violations.isEmpty()) null else violations.joinToString("\n", postfix = "\nin $tree")
+    }
+
+    private fun delete(locks: ReactiveRedisLocks, key: String) = locks.query(key).flatMap { locks.release(key, it) }
+
+    private companion object {
+        const val FIXED_TREES = 400
+        const val TREES_AT_ONCE = 16
+        const val MAX_FAILURES = 3L
+    }
+}
