@@ -21,11 +21,18 @@ public final class FinishingWork {
      */
     public static final Duration LATE_STATEMENT_MARGIN = Duration.ofMillis(50);
 
+    /**
+     * How long a rollback waits for a cancel to reach the work. {@code asFlow()} passes one on only after a dispatch.
+     * The wait needs a limit, because a job that is never cancelled may be waiting for a row of that transaction.
+     */
+    private static final Duration CANCEL_IN_TRANSIT = Duration.ofSeconds(1);
+
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final WorkScope scope;
     private final BooleanSupplier cancelled;
     private final AtomicBoolean reported = new AtomicBoolean();
+    private volatile boolean detached;
 
     FinishingWork(WorkScope scope, BooleanSupplier cancelled) {
         this.scope = scope;
@@ -38,6 +45,18 @@ public final class FinishingWork {
 
     boolean isCancelled() {
         return cancelled.getAsBoolean();
+    }
+
+    boolean mayBeCancelled() {
+        return !detached || isCancelled();
+    }
+
+    /** Completes only if no cancel has arrived in time. */
+    Mono<Void> whenFoundDetached() {
+        return scope.time().delayThenLeaveTimerThread(CANCEL_IN_TRANSIT).flatMap(tick -> {
+            detached = true;
+            return isCancelled() ? Mono.never() : Mono.empty();
+        });
     }
 
     /** Work that ends its caller's transaction through the transaction manager must not wait for itself. */
@@ -73,9 +92,9 @@ public final class FinishingWork {
     private void warnOnce(Duration waited) {
         LockProtectingWork lock = scope.protectingLock();
         if (lock != null && reported.compareAndSet(false, true)) {
-            LOG.warn("A transaction has waited {} ms for the work under the lock {}, which has finishOnCancel and is "
-                    + "still running. If a cancel may stop that work halfway, give it stopOnCancel.", waited.toMillis(),
-                    WireText.shown(lock.key()));
+            LOG.warn("A transaction has waited {} ms for the work under the lock {}, which finishes despite its "
+                    + "cancel. Set timeouts in that work's own clients. If it is safe to stop halfway, give it "
+                    + "stopOnCancel instead.", waited.toMillis(), WireText.shown(lock.key()));
         }
     }
 }

@@ -19,15 +19,15 @@ import reactor.util.context.ContextView;
  * Tracks what a cancel does not stop at once inside a transaction or a locked call, at any depth: coroutines and
  * {@link FinishingWork}. Both use the transaction's connection, so the transaction must not end before them.
  *
- * <p>A rollback awaits every entry, even one that is not cancelled, because a cancel may still be on its way through a
- * Kotlin {@code Flow}. A commit awaits only cancelled finishing work. Any other entry then belongs to a job that the
- * transaction has started without awaiting it.
+ * <p>A commit awaits only cancelled finishing work. Any other entry then belongs to a job that the transaction has
+ * started without awaiting it. A rollback also awaits every coroutine, and finishing work whose cancel may still be on
+ * its way.
  */
 public final class WorkTracker {
 
     private final Set<Entry> entries = Collections.synchronizedSet(new LinkedHashSet<>());
     private volatile @Nullable WorkTracker enclosing;
-    private volatile boolean hadFinishingWork;
+    private volatile boolean hadCancelledWork;
 
     public Context addToContext(Context caller) {
         enclosing = caller.getOrDefault(WorkTracker.class, null);
@@ -47,14 +47,10 @@ public final class WorkTracker {
         return new Entry(null, trackersIn(context));
     }
 
-    /** @param transaction a further tracker, which is not in the context */
-    static void register(FinishingWork work, ContextView context, @Nullable WorkTracker transaction) {
+    static void register(FinishingWork work, ContextView context, List<WorkTracker> outsideContext) {
         List<WorkTracker> trackers = trackersIn(context);
-        if (transaction != null) {
-            trackers.add(transaction);
-        }
+        trackers.addAll(outsideContext);
         if (!trackers.isEmpty()) {
-            trackers.forEach(tracker -> tracker.hadFinishingWork = true);
             Entry entry = new Entry(work, trackers);
             work.scope().whenEnded().subscribe(null, null, entry::dispose);
         }
@@ -74,24 +70,29 @@ public final class WorkTracker {
     }
 
     public Mono<Void> awaitBeforeRollback() {
-        return Mono.deferContextual(context -> await(entry -> entry.work == null || !entry.work.encloses(context)));
+        return Mono.deferContextual(context ->
+                await(entry -> entry.work == null || entry.work.mayBeCancelled() && !entry.work.encloses(context)));
     }
 
     /**
-     * Fails with a {@link LockLostException} if a lock around the transaction is lost. That loss stops the finishing
-     * work halfway, and the wait could end before the loss has cancelled the transaction too.
+     * Fails with a {@link LockLostException} if work was cancelled and a lock around the transaction is lost. That loss
+     * stops the work halfway, and the wait could end before the loss has cancelled the transaction too.
      */
     public Mono<Void> awaitBeforeCommit() {
         return Mono.deferContextual(context -> {
-            if (!hadFinishingWork) {
+            if (entries.isEmpty() && !hadCancelledWork) {
                 return Mono.empty();
             }
             WorkScope scope = WorkScope.current(context);
             List<LockProtectingWork> locks = scope == null ? List.of() : scope.ownAndEnclosingLocks();
             return await(entry -> entry.work != null && entry.work.isCancelled() && !entry.work.encloses(context))
-                    .then(Mono.defer(() -> locks.stream().map(LockProtectingWork::errorIfLost).filter(Objects::nonNull)
-                            .findFirst().map(Mono::<Void>error).orElse(Mono.empty())));
+                    .then(Mono.defer(() -> hadCancelledWork ? failIfLost(locks) : Mono.empty()));
         });
+    }
+
+    private static Mono<Void> failIfLost(List<LockProtectingWork> locks) {
+        return locks.stream().map(LockProtectingWork::errorIfLost).filter(Objects::nonNull).findFirst()
+                .map(Mono::<Void>error).orElse(Mono.empty());
     }
 
     /** Includes the entries that are added during the wait. */
@@ -123,11 +124,14 @@ public final class WorkTracker {
 
         Mono<Void> whenEnded() {
             return work == null ? end.asMono()
-                    : work.awaitEndOrLoss(end.asMono()).then(Mono.fromRunnable(this::dispose));
+                    : work.awaitEndOrLoss(end.asMono()).doOnSuccess(none -> dispose()).or(work.whenFoundDetached());
         }
 
         @Override
         public void dispose() {
+            if (work != null && work.isCancelled()) {
+                trackers.forEach(tracker -> tracker.hadCancelledWork = true);
+            }
             trackers.forEach(tracker -> tracker.entries.remove(this));
             end.tryEmitEmpty();
         }

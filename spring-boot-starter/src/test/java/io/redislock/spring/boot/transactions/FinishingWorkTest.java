@@ -33,8 +33,8 @@ import reactor.core.publisher.Sinks;
 @ExtendWith(OutputCaptureExtension.class)
 class FinishingWorkTest extends DeadlineFixture {
 
-    static final List<Arguments> UNRELATED_WORK = withEachOwner("callable", "callables", "flight", "leader");
-    static final List<Arguments> LOSSES = withEachOwner("deleted", "revoked", "closed");
+    static final List<Arguments> UNRELATED_WORK = inAndOutsideALock("callable", "callables", "flight", "leader");
+    static final List<Arguments> LOSSES = inAndOutsideALock("deleted", "revoked", "closed");
 
     private static final String ITEM = "item";
     private static final String OVERDUE = "has waited 77000 ms for the work under the lock \"item\"";
@@ -48,9 +48,10 @@ class FinishingWorkTest extends DeadlineFixture {
 
     enum Owner { UNDER_A_LOCK, OUTSIDE_ANY_LOCK, OPERATOR_UNDER_A_LOCK }
 
-    private static List<Arguments> withEachOwner(String... kinds) {
-        return Stream.of(Owner.values()).flatMap(owner -> Stream.of(kinds).map(kind -> Arguments.of(owner, kind)))
-                .toList();
+    /** An operator waits in the same way as a transaction outside any lock. */
+    private static List<Arguments> inAndOutsideALock(String... kinds) {
+        return Stream.of(Owner.UNDER_A_LOCK, Owner.OUTSIDE_ANY_LOCK)
+                .flatMap(owner -> Stream.of(kinds).map(kind -> Arguments.of(owner, kind))).toList();
     }
 
     @AfterEach
@@ -76,10 +77,67 @@ class FinishingWorkTest extends DeadlineFixture {
         run(() -> assertRollbackWaits(owner, finishing(work)));
     }
 
-    @ParameterizedTest
-    @EnumSource
-    void rollbackWaitsForTheWorkOfUsingWhen(Owner owner) {
-        run(() -> assertRollbackWaits(owner, RedisLock.usingWhen(locks.acquireOrFail(ITEM, options()), lock -> work)));
+    @Test
+    void rollbackWaitsForTheWorkOfUsingWhen() {
+        run(() -> assertRollbackWaits(Owner.OUTSIDE_ANY_LOCK,
+                RedisLock.usingWhen(locks.acquireOrFail(ITEM, options()), lock -> work)));
+    }
+
+    @Test
+    void rollbackWaitsForACancelThatIsStillOnItsWay() {
+        run(() -> {
+            Sinks.Empty<Void> arrival = Sinks.empty();
+            Mono<Void> inner = startedWithoutAwaiting(finishing(work).takeUntilOther(arrival.asMono()));
+            CompletableFuture<Void> call = startAndTimeOut(Owner.OUTSIDE_ANY_LOCK, inner.then(Mono.never()), soldOut());
+
+            arrival.tryEmitEmpty();
+            steps.resume("work");
+
+            assertThat(call).failsWithin(PATIENCE);
+            assertThat(history()).isEqualTo("begin work rollback");
+        });
+    }
+
+    /** The work may use the suspended transaction's connection, if another transaction manager has suspended it. */
+    @Test
+    void suspendedTransactionWaitsToo() {
+        run(() -> {
+            CompletableFuture<Void> call = startAndTimeOut(Owner.OUTSIDE_ANY_LOCK,
+                    accounts.locked(accounts.requiresNew(finishing(work))), Mono.empty());
+            steps.resume("work");
+
+            assertThat(call).succeedsWithin(PATIENCE);
+            assertThat(history()).startsWith("begin begin2 work ");
+        });
+    }
+
+    /** A later rollback to the savepoint would undo what the caller has written since. */
+    @Test
+    void savepointOfACancelledCallDoesNotWait() {
+        run(() -> {
+            CompletableFuture<Void> call =
+                    startAndTimeOut(Owner.UNDER_A_LOCK, accounts.nested(finishing(work)), Mono.empty());
+            awaitHistory("begin begin2 rollback");
+            steps.resume("work");
+
+            assertThat(call).succeedsWithin(PATIENCE);
+            assertThat(history()).isEqualTo("begin begin2 rollback work commit");
+        });
+    }
+
+    @Test
+    void savepointOfAFailedCallWaits() {
+        run(() -> {
+            Mono<Void> failing = finishing(work).takeUntilOther(timeout.asMono()).then(soldOut());
+            CompletableFuture<Void> call =
+                    accounts.lockedTransaction(accounts.nested(failing).onErrorComplete()).toFuture();
+            steps.awaitStart("work");
+            timeout.tryEmitEmpty();
+            steps.resume("work");
+
+            assertThat(call).succeedsWithin(PATIENCE);
+            assertThat(history()).isEqualTo("begin begin2 work rollback commit");
+        });
     }
 
     @Test
@@ -131,6 +189,31 @@ class FinishingWorkTest extends DeadlineFixture {
     void commitIgnoresAJobThatIsNotAwaited(Owner owner) {
         run(() -> {
             startAndTimeOut(owner, startedWithoutAwaiting(finishing(work)).then(Mono.never()), Mono.empty());
+
+            awaitHistory("begin commit");
+        });
+    }
+
+    /** The job might be waiting for a row that the transaction has locked. */
+    @ParameterizedTest
+    @EnumSource(names = {"UNDER_A_LOCK", "OUTSIDE_ANY_LOCK"})
+    void rollbackGivesUpOnAJobThatIsNeverCancelled(Owner owner) {
+        run(() -> {
+            startAndTimeOut(owner, startedWithoutAwaiting(finishing(work)).then(Mono.never()), soldOut());
+
+            awaitHistory("begin rollback");
+        });
+    }
+
+    @Test
+    void cleanupAfterALossCommitsWorkThatWasNotCancelled() {
+        run(() -> {
+            Mono<Void> audit = accounts.required(finishing(Mono.empty()));
+            accounts.locked(Mono.usingWhen(Mono.just(1), one -> work, one -> audit, (one, failure) -> audit,
+                    one -> audit)).onErrorComplete().subscribe();
+            steps.awaitStart("work");
+
+            locks.revoke(KEY).block(PATIENCE);
 
             awaitHistory("begin commit");
         });

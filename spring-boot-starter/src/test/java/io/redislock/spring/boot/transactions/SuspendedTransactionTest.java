@@ -12,6 +12,7 @@ import org.springframework.transaction.reactive.ReactiveResourceSynchronization;
 import org.springframework.transaction.reactive.TransactionSynchronizationManager;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
+import reactor.util.context.ContextView;
 
 /** Under a lock, a nested transactional call sees what it would in plain Spring, and leaves its caller's alone. */
 class SuspendedTransactionTest extends TransactionFixture {
@@ -50,6 +51,17 @@ class SuspendedTransactionTest extends TransactionFixture {
             timeout.tryEmitEmpty();
 
             assertThat(same).succeedsWithin(PATIENCE).isEqualTo(true);
+        });
+    }
+
+    @Test
+    void jobThatOutlivesARequiresNewCallFindsNoTransaction() {
+        runner().run(context -> {
+            Accounts accounts = context.getBean(Accounts.class);
+            ContextView inherited =
+                    accounts.lockedTransaction(accounts.requiresNew(Mono.deferContextual(Mono::just))).block(PATIENCE);
+
+            assertThat(connection.contextWrite(inherited).block(PATIENCE)).isNull();
         });
     }
 

@@ -48,8 +48,14 @@ final class CancellableTransactionBody {
         });
     }
 
-    Mono<Void> awaitStopped() {
-        return subscribeReturned.asMono().then(tracker.awaitBeforeRollback());
+    /**
+     * @param joined whether the body runs in its caller's transaction. After a cancel, it then leaves its finishing
+     *     work to that transaction. The caller has gone on, and a late rollback to a savepoint would undo its writes.
+     */
+    Mono<Void> awaitStopped(boolean joined) {
+        Mono<Void> work = tracker.awaitBeforeRollback();
+        return subscribeReturned.asMono()
+                .then(joined ? work.takeUntilOther(cancellation.asMono()).then(tracker.awaitCoroutines()) : work);
     }
 
     /** See {@link WorkTracker#awaitBeforeCommit}. */

@@ -3,6 +3,7 @@ package io.redislock.spring.boot.internal.transaction;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.reactor.internal.work.WorkTracker;
+import java.util.List;
 import java.util.Set;
 import org.springframework.core.Ordered;
 import org.springframework.transaction.reactive.TransactionContext;
@@ -29,14 +30,17 @@ public final class FinishingWorkSynchronization implements TransactionSynchroniz
      */
     public static void trackUpcomingWork(ContextView acquisition) {
         TransactionContext transaction = acquisition.getOrDefault(TransactionContext.class, null);
-        if (transaction == null || !transaction.isActualTransactionActive()) {
+        WorkScope work = CallContext.of(acquisition).acquiringScope();
+        if (transaction == null || work == null) {
             return;
         }
-        Set<TransactionSynchronization> callbacks = transaction.getSynchronizations();
-        WorkScope work = CallContext.of(acquisition).acquiringScope();
-        if (callbacks != null && work != null) {
-            work.setTransactionTracker(findOrAdd(callbacks).tracker);
+        // Work can still use a suspended transaction's connection, if the inner one belongs to another manager.
+        List<Set<TransactionSynchronization>> enclosing = GuardedTransaction.findCallbacksOfCallers(acquisition);
+        Set<TransactionSynchronization> current = transaction.getSynchronizations();
+        if (current != null && transaction.isActualTransactionActive()) {
+            enclosing.add(current);
         }
+        work.setTransactionTrackers(enclosing.stream().map(callbacks -> findOrAdd(callbacks).tracker).toList());
     }
 
     private static FinishingWorkSynchronization findOrAdd(Set<TransactionSynchronization> callbacks) {

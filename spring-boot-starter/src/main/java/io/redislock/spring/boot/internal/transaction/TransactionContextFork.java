@@ -82,4 +82,10 @@ final class TransactionContextFork {
         });
         return advice;
     }
+
+    /** Spring resumes the caller's transaction in the copy, where a job with that context would find it forever. */
+    void clearCopy() {
+        copy.clear();
+        copy.getResources().clear();
+    }
 }
