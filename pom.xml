@@ -357,7 +357,7 @@
     </profile>
 
     <profile>
-      <!-- mvn -q -Psimulation verify: see docs/guarantees.md. The other half is in reactor-adapter. -->
+      <!-- mvn -q -Psimulation verify. The other half is in reactor-adapter: see its src/test/README.md. -->
       <id>simulation</id>
       <properties>
         <seed/>
@@ -371,7 +371,7 @@
     </profile>
 
     <profile>
-      <!-- mvn -q -Pfaults verify: see docs/guarantees.md. The other half is in reactor-adapter. -->
+      <!-- mvn -q -Pfaults verify. The other half is in reactor-adapter: see its src/test/README.md. -->
       <id>faults</id>
       <properties>
         <minutes>1</minutes>

@@ -708,6 +708,9 @@ public interface ReactiveRedisLocks {
     /**
      * Ends everything and closes the connection; completes when that is done. Idempotent; the client stays open.
      *
+     * <p><b>Nothing happens until the result is subscribed to</b>, so {@code locks::close} does nothing as a shutdown
+     * hook or a destroy method. Write {@code new Thread(() -> locks.close().block())} instead.
+     *
      * <p>Callers that wait for a lock, and all later calls, fail with {@link io.redislock.LockUnavailableException}.
      * Running work has {@link Builder#drainTimeout(Duration)} to finish. Then held locks are lost as
      * {@link io.redislock.LockLoss#CLOSED}, the work under them is cancelled, and each is released when its work has
