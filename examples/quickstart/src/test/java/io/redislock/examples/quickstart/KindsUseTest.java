@@ -61,7 +61,7 @@ class KindsUseTest {
 
     private Mono<String> quote() {
         // snippet: permits
-        LockOptions three = locks.defaults().permits(3).finishOnCancel().expiry(Duration.ofSeconds(5));
+        LockOptions three = locks.defaults().permits(3).finishOnCancel();
         Mono<String> quote = locks.withLock("partner-api", three, permit -> fetch());
         // end
         return quote;

@@ -3,7 +3,6 @@ package io.redislock.spring.boot.recipes
 import io.redislock.RedisLockException
 import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.reactor.autoRenew
-import io.redislock.reactor.expiry
 import io.redislock.reactor.isLockUnavailable
 import io.redislock.reactor.withLockAndAwait
 import io.redislock.reactor.withLockAsFlow
@@ -63,7 +62,7 @@ internal class Bookings(private val locks: ReactiveRedisLocks) {
 internal class Quotes(private val locks: ReactiveRedisLocks, private val askPartner: suspend () -> String) {
 
     // snippet: kotlin-permits
-    private val three = locks.defaults().permits(3).finishOnCancel().expiry(5.seconds)
+    private val three = locks.defaults().permits(3).finishOnCancel()
 
     suspend fun quote(): String = locks.withLockAndAwait("partner", three) { askPartner() }
     // end
