@@ -1,6 +1,9 @@
 # Prometheus alerts for reactive-redis-lock. List this file under rule_files, and put the address of your copy of the
 # manual before each runbook_url.
 #
+# The rules expect times in seconds. Spring Boot's OTLP export sends milliseconds, unless you set
+# management.otlp.metrics.export.base-time-unit=seconds.
+#
 # A lock's counters appear at its first use, so the first scrape may already include an event, which increase() misses.
 # Each rule on a counter therefore has three cases:
 #   1. It has risen in the last ten minutes.
