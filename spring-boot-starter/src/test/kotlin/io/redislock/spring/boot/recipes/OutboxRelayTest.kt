@@ -1,0 +1,71 @@
+package io.redislock.spring.boot.recipes
+
+import io.redislock.test.InMemoryLocks
+import io.redislock.testsupport.Await
+import java.io.IOException
+import java.util.concurrent.atomic.AtomicInteger
+import kotlin.time.Duration.Companion.milliseconds
+import kotlinx.coroutines.awaitCancellation
+import kotlinx.coroutines.withTimeout
+import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.Test
+import org.springframework.boot.Banner
+import org.springframework.boot.WebApplicationType
+import org.springframework.boot.builder.SpringApplicationBuilder
+import org.springframework.context.ApplicationContextInitializer
+import org.springframework.context.ConfigurableApplicationContext
+
+/** Runs the leader of the manual's Kotlin page. The locks outlive each application, so only the bean can stop it. */
+internal class OutboxRelayTest {
+    private val locks = InMemoryLocks()
+    private val batches = AtomicInteger()
+    private val endlessBatch = Outbox {
+        batches.incrementAndGet()
+        awaitCancellation()
+    }
+
+    @Test
+    fun leadsFromStartupUntilShutdown() {
+        start(endlessBatch).use {
+            Await.until("a batch runs") { batches.get() == 1 }
+            assertThat(locks.query("outbox").block()).isNotNull()
+        }
+
+        Await.until("the lock is released") { locks.query("outbox").block() == null }
+    }
+
+    @Test
+    fun survivesAnErrorAndATimeout() {
+        val failing = Outbox {
+            when (batches.incrementAndGet()) {
+                1 -> throw IOException("The broker is down")
+                2 -> withTimeout(1.milliseconds) { awaitCancellation() }
+            }
+        }
+
+        start(failing).use { Await.until("a third batch runs") { batches.get() >= 3 } }
+    }
+
+    @Test
+    fun leadsAgainAfterALoss() {
+        start(endlessBatch).use {
+            Await.until("a batch runs") { batches.get() == 1 }
+
+            locks.lose("outbox")
+
+            Await.until("the next term begins") { batches.get() == 2 }
+        }
+    }
+
+    private fun start(outbox: Outbox): ConfigurableApplicationContext =
+        SpringApplicationBuilder(OutboxRelay::class.java)
+            .web(WebApplicationType.NONE)
+            .bannerMode(Banner.Mode.OFF)
+            .initializers(
+                ApplicationContextInitializer<ConfigurableApplicationContext> {
+                    it.beanFactory.registerSingleton("locks", locks)
+                    it.beanFactory.registerSingleton("outbox", outbox)
+                },
+            )
+            .run()
+}
