@@ -1,0 +1,94 @@
+package shop
+
+import io.lettuce.core.RedisClient
+import java.util.concurrent.Future
+import java.util.concurrent.FutureTask
+import kotlin.concurrent.thread
+import org.junit.jupiter.api.Assertions.assertEquals
+import org.junit.jupiter.api.Assertions.assertFalse
+import org.junit.jupiter.api.Assertions.assertTrue
+import org.junit.jupiter.api.Test
+import org.junit.jupiter.api.extension.RegisterExtension
+import org.junit.jupiter.api.parallel.Execution
+import org.junit.jupiter.api.parallel.ExecutionMode
+import org.junit.jupiter.params.ParameterizedTest
+import org.junit.jupiter.params.provider.ValueSource
+
+@Execution(ExecutionMode.CONCURRENT)
+class SigtermTest {
+
+    @ParameterizedTest
+    @ValueSource(strings = ["Netty", "CIO"])
+    fun ktorFinishesWorkThatOutlastsItsShutdownTimeout(engine: String) = ServiceProcess(engine, redis.url).use {
+        val id = ServiceProcess.SLOW + engine
+        val port = it.port
+        beginCharge(it, id) { payOverHttp(port, id) }
+
+        it.sigterm()
+        assertFalse(it.exitsWithin(LONGER_THAN_KTOR_WAITS), "exited during the work")
+        awaitThat("new payments are refused") { payOverHttp(port, "new$engine") == "503, retry after 2" }
+
+        assertThatWorkFinishes(it, id)
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = ["Netty", "CIO"])
+    fun idleKtorDoesNotWaitForTheDrainTimeout(engine: String) = ServiceProcess(engine, redis.url).use {
+        awaitThat("a payment succeeds") { payOverHttp(it.port, "quick$engine") == "receipt" }
+
+        it.sigterm()
+
+        assertTrue(it.exitsWithin(SHORTER_THAN_THE_DRAIN_TIMEOUT), "still running")
+    }
+
+    /** Without a client, the server has no call to wait for, so only the locks keep the JVM alive. */
+    @Test
+    fun grpcFinishesWorkWhoseClientHasLeft() = ServiceProcess("gRPC", redis.url).use {
+        val id = ServiceProcess.SLOW + "gRPC"
+        val channel = grpcChannel(it.port)
+        try {
+            beginCharge(it, id) { payOverGrpc(channel, id) }
+        } finally {
+            channel.shutdownNow()
+        }
+
+        it.sigterm()
+        assertFalse(it.exitsWithin(3), "exited during the work")
+
+        assertThatWorkFinishes(it, id)
+    }
+
+    /** Repeats the payment if it fails, because a cold JVM on a busy machine can exceed the command timeout. */
+    private fun beginCharge(service: ServiceProcess, id: String, pay: () -> String) {
+        var answer: Future<String>? = null
+        awaitThat("the work has begun") {
+            if (answer?.isDone != false) answer = FutureTask(pay).also { thread(isDaemon = true, block = it::run) }
+            "Charging $id" in service.printed()
+        }
+    }
+
+    private fun assertThatWorkFinishes(service: ServiceProcess, id: String) {
+        RedisClient.create(redis.url).use { client ->
+            val commands = client.connect().sync()
+            assertEquals(1, commands.exists("shop:order:$id"), "locks during the work")
+
+            service.letBankReply()
+
+            assertTrue(service.exitsWithin(60), "still running")
+            assertTrue("Paid $id" in service.printed(), service::printed)
+            assertEquals(0, commands.exists("shop:order:$id"), "locks after the exit")
+        }
+    }
+
+    companion object {
+        /** In seconds. Ktor's default `shutdownTimeout` is 5. */
+        private const val LONGER_THAN_KTOR_WAITS = 7L
+
+        /** In seconds. The recipe's drain timeout is 20. */
+        private const val SHORTER_THAN_THE_DRAIN_TIMEOUT = 19L
+
+        @JvmField
+        @RegisterExtension
+        val redis = TestRedis()
+    }
+}
