@@ -21,6 +21,7 @@
     <module>kafka</module>
     <module>kafka-boot-3</module>
     <module>rabbit</module>
+    <module>ktor-grpc</module>
   </modules>
 
   <properties>
