@@ -1,0 +1,61 @@
+package shop;
+
+import static shop.PaymentResource.answer;
+
+import io.quarkus.hibernate.reactive.panache.common.WithSession;
+import io.smallrye.mutiny.Uni;
+import jakarta.inject.Inject;
+import jakarta.ws.rs.GET;
+import jakarta.ws.rs.POST;
+import jakarta.ws.rs.Path;
+import jakarta.ws.rs.core.Response;
+import org.jboss.resteasy.reactive.server.Cancellable;
+
+/** Other ways in which an application would call the recipe's helper. */
+@Path("/orders")
+@Cancellable(false)
+public class VariantsResource {
+
+    @Inject
+    UniLocks locks;
+
+    @Inject
+    PaymentResource payments;
+
+    @Inject
+    Customer customer;
+
+    @GET
+    @Path("/count")
+    public Uni<Long> count() {
+        return Payment.count();
+    }
+
+    @POST
+    @Path("/{order}/with-session")
+    @WithSession
+    public Uni<Response> withSession(String order) {
+        return payments.pay(order);
+    }
+
+    @POST
+    @Path("/{order}/then-query")
+    public Uni<Response> thenQuery(String order) {
+        return payments.pay(order).call(() -> Payment.count());
+    }
+
+    @POST
+    @Path("/{order}/cancellable")
+    @Cancellable
+    public Uni<Response> cancellable(String order) {
+        return payments.pay(order);
+    }
+
+    @POST
+    @Path("/{order}/nested")
+    public Uni<Response> nested(String order) {
+        String payer = customer.name();
+        return answer(locks.withLock("order:" + order, () -> payments.chargeOnce(order, payer)
+                .call(() -> locks.withLock("stock:" + order, () -> Uni.createFrom().voidItem()))));
+    }
+}
