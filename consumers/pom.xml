@@ -22,6 +22,7 @@
     <module>kafka-boot-3</module>
     <module>rabbit</module>
     <module>ktor-grpc</module>
+    <module>quarkus</module>
   </modules>
 
   <properties>
