@@ -13,7 +13,8 @@ import io.redislock.reactor.withLockAndAwait
 import java.time.Duration
 import java.util.concurrent.TimeUnit
 import kotlin.concurrent.thread
-import kotlinx.coroutines.CancellationException
+import kotlinx.coroutines.currentCoroutineContext
+import kotlinx.coroutines.ensureActive
 import kotlinx.coroutines.withContext
 import org.slf4j.LoggerFactory
 
@@ -29,9 +30,8 @@ class PaymentService(private val locks: ReactiveRedisLocks, private val orders: 
                 payReply { receipt = orders.findReceipt(id) ?: orders.chargeAndSaveReceipt(id) }
             }
         }
-    } catch (e: CancellationException) {
-        throw e
     } catch (e: Exception) {
+        currentCoroutineContext().ensureActive() // throws only if the call itself was cancelled
         if (e.isLockBusy) throw Status.ABORTED.asException()
         if (e.isLockUnavailable) throw Status.UNAVAILABLE.asException()
         log.error("The payment of order ${request.orderId} may have taken effect", e)

@@ -13,13 +13,14 @@ import io.ktor.server.routing.post
 import io.ktor.server.routing.routing
 import io.ktor.server.util.getOrFail
 import io.lettuce.core.RedisClient
-import io.redislock.RedisLockException
 import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.reactor.isLockBusy
 import io.redislock.reactor.isLockUnavailable
 import io.redislock.reactor.withLockAndAwait
 import java.time.Duration
 import kotlin.concurrent.thread
+import kotlinx.coroutines.currentCoroutineContext
+import kotlinx.coroutines.ensureActive
 
 // snippet: ktor-route
 fun Application.paymentRoutes(locks: ReactiveRedisLocks, orders: Orders) = routing {
@@ -30,7 +31,8 @@ fun Application.paymentRoutes(locks: ReactiveRedisLocks, orders: Orders) = routi
                 orders.findReceipt(id) ?: orders.chargeAndSaveReceipt(id)
             }
             call.respondText(receipt)
-        } catch (e: RedisLockException) {
+        } catch (e: Exception) {
+            currentCoroutineContext().ensureActive() // throws only if the call itself was cancelled
             if (e.isLockBusy || e.isLockUnavailable) {
                 call.response.header(HttpHeaders.RetryAfter, 2)
                 call.respond(if (e.isLockBusy) HttpStatusCode.Conflict else HttpStatusCode.ServiceUnavailable)

@@ -7,7 +7,9 @@ import io.redislock.reactor.withLockAndAwait
 import java.time.Duration
 import java.util.UUID
 import java.util.concurrent.CompletableFuture
+import kotlinx.coroutines.awaitCancellation
 import kotlinx.coroutines.runBlocking
+import kotlinx.coroutines.withTimeout
 import org.junit.jupiter.api.AfterEach
 import org.junit.jupiter.api.Assertions.assertEquals
 import org.junit.jupiter.api.Test
@@ -95,6 +97,15 @@ abstract class PaymentContract(private val busy: String, private val unavailable
         val closed = ReactiveRedisLocks.builder(client).build().apply { close().block() }
         bank.firstReply.complete(Unit)
         afterCharge = { closed.withLockAndAwait("ledger") {} }
+
+        assertEquals(failed, pay())
+        assertEquals(1, bank.charges.get())
+    }
+
+    @Test
+    fun timeoutInsideTheWorkInvitesNoRetry() {
+        bank.firstReply.complete(Unit)
+        afterCharge = { withTimeout(1) { awaitCancellation() } }
 
         assertEquals(failed, pay())
         assertEquals(1, bank.charges.get())

@@ -4,6 +4,7 @@ import io.lettuce.core.RedisClient
 import java.util.concurrent.Future
 import java.util.concurrent.FutureTask
 import kotlin.concurrent.thread
+import org.junit.jupiter.api.AfterEach
 import org.junit.jupiter.api.Assertions.assertEquals
 import org.junit.jupiter.api.Assertions.assertFalse
 import org.junit.jupiter.api.Assertions.assertTrue
@@ -16,6 +17,12 @@ import org.junit.jupiter.params.provider.ValueSource
 
 @Execution(ExecutionMode.CONCURRENT)
 class SigtermTest {
+
+    private val client = RedisClient.create(redis.url)
+    private val commands = client.connect().sync()
+
+    @AfterEach
+    fun disconnect() = client.shutdown()
 
     @ParameterizedTest
     @ValueSource(strings = ["Netty", "CIO"])
@@ -68,16 +75,13 @@ class SigtermTest {
     }
 
     private fun assertThatWorkFinishes(service: ServiceProcess, id: String) {
-        RedisClient.create(redis.url).use { client ->
-            val commands = client.connect().sync()
-            assertEquals(1, commands.exists("shop:order:$id"), "locks during the work")
+        assertEquals(1, commands.exists("shop:order:$id"), "locks during the work")
 
-            service.letBankReply()
+        service.letBankReply()
 
-            assertTrue(service.exitsWithin(60), "still running")
-            assertTrue("Paid $id" in service.printed(), service::printed)
-            assertEquals(0, commands.exists("shop:order:$id"), "locks after the exit")
-        }
+        assertTrue(service.exitsWithin(60), "still running")
+        assertTrue("Paid $id" in service.printed(), service::printed)
+        assertEquals(0, commands.exists("shop:order:$id"), "locks after the exit")
     }
 
     companion object {

@@ -5,6 +5,7 @@ import io.smallrye.mutiny.Context;
 import io.smallrye.mutiny.Uni;
 import io.vertx.core.Vertx;
 import jakarta.inject.Singleton;
+import java.util.Objects;
 import java.util.function.Supplier;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
@@ -24,7 +25,7 @@ class UniLocks {
     <T> Uni<T> withLock(String key, Supplier<Uni<? extends T>> work) {
         return Uni.createFrom().emitter(caller -> {
             // Hibernate Reactive needs the request's Vert.x context to start, to cancel and to continue.
-            var request = Vertx.currentContext();
+            var request = Objects.requireNonNull(Vertx.currentContext(), "not on a Vert.x thread");
             Scheduler scheduler = Schedulers.fromExecutor(task -> request.runOnContext(v -> task.run()));
             // Reactor's context tells a nested call which locks are held.
             ContextView outer = caller.context().getOrElse("reactor", reactor.util.context.Context::empty);
