@@ -62,4 +62,5 @@ jobs:
           retention-days: 14
           path: |
             **/target/surefire-reports
+            target/failed
             .ci/ordinary-service/target/runs
