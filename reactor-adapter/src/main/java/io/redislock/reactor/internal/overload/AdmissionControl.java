@@ -39,7 +39,10 @@ public final class AdmissionControl {
      * counts as one and a half.
      */
     private static final int HEAP_BYTES_PER_CALL = 1536;
-    /** The heap is ignored while fewer calls are pending, because refusing calls would then save little memory. */
+    /**
+     * The heap is ignored below this many pending calls, or below a sixteenth of {@code maxPending} if that is more,
+     * because refusing calls would then save little memory.
+     */
     private static final int MIN_ADMITTED_CALLS = 4096;
     /** The heap is not read for every call, because each reading calls into the JVM several times. */
     private static final int CALLS_PER_HEAP_READING = 64;

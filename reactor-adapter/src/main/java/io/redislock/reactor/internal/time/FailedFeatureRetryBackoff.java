@@ -50,7 +50,7 @@ public final class FailedFeatureRetryBackoff {
         long now = time.nanoTime();
         if (pauseEndNanos - now <= 0) {
             pauseNanos = Math.min(maxPauseNanos, Math.max(firstPauseNanos, 2 * pauseNanos));
-            // The jitter keeps processes that have failed together from retrying together.
+            // The jitter keeps processes that have failed together from retrying together. The first pause has none.
             pauseEndNanos = now + Math.max(firstPauseNanos, pauseNanos - time.random().nextLong(pauseNanos / 4 + 1));
         }
         return Duration.ofNanos(pauseEndNanos - now);

@@ -5,7 +5,7 @@ import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /**
- * Runs a task in the background, and combines a burst of requests into few runs. The first request runs the task at
+ * Runs a task on the timer thread, and combines a burst of requests into few runs. The first request runs the task at
  * once. If more requests arrive during that run or the pause after it, the task runs once more after the pause.
  */
 final class CoalescingTask {

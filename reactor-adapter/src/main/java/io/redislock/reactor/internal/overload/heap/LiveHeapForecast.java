@@ -54,6 +54,7 @@ final class LiveHeapForecast {
         }
         double factor = (double) backlog / backlogAtLastCycle;
         if (factor < 1) {
+            // Calls that have ended since the last cycle no longer keep their data alive, so the cap falls with them.
             return leftByLastCycle * factor;
         }
         // In an almost exhausted heap, ZGC could run out of memory in the next cycle, so an underestimate is dangerous.
