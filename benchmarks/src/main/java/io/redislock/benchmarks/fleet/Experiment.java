@@ -128,6 +128,7 @@ final class Experiment {
         return tallies.stream().reduce(Demand.Tally::plus).orElseThrow();
     }
 
+    @SuppressWarnings("ReturnValueIgnored") // The warm-up is only awaited.
     private List<Demand.Tally> loop(List<Member> fleet, double seconds) {
         // Without work, the code runs often enough to be compiled.
         start(fleet, after(0), after(seconds / 2), 0, Demand.LOOP).forEach(Supplier::get);
@@ -157,6 +158,7 @@ final class Experiment {
         return tallies;
     }
 
+    @SuppressWarnings("ReturnValueIgnored") // The waiters are only awaited.
     private void upkeep(List<Instances.Instance> instances, double seconds) {
         Runnable release = hold(instances.get(size));
         var waiting = start(members(instances.subList(0, size)), after(0), after(0), 0, Demand.LOOP);

@@ -19,6 +19,7 @@ final class Timings {
     private Timings() {}
 
     /** The median time from the end of one instance's work to the start of the other's. */
+    @SuppressWarnings("ReturnValueIgnored") // The warm-up is only awaited.
     static double handOverMillis(List<Instances.Instance> pair, double seconds) {
         Demand warmUp = new Demand(Experiment.after(0), Experiment.after(seconds / 2), 0, Demand.LOOP, 0);
         pair.stream().map(warmUp::start).toList().forEach(Supplier::get);

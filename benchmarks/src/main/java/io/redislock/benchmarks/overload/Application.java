@@ -60,6 +60,7 @@ final class Application {
         }
     }
 
+    @SuppressWarnings("ReturnValueIgnored") // hasNext is called only to block.
     private void run(Scenario scenario, String uri) {
         if (!scenario.isPipeline()) {
             closedLoop("warm-up:", this::call, 64, 5);

@@ -47,6 +47,7 @@ final class OverheadSuite implements Suite {
     }
 
     @Override
+    @SuppressWarnings("ReturnValueIgnored") // The first turn is a warm-up.
     public void run(Bench bench) {
         double turn = bench.turnSeconds(2) / 2;
         try (LockClient client = OURS.open(bench.redis()); BareCommands bare = new BareCommands(bench.redis())) {

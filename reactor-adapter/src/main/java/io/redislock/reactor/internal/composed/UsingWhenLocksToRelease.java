@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.composed;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
@@ -38,7 +39,7 @@ import reactor.util.context.ContextView;
  * starts a grace period of the lock's {@code expiry}. If a retry starts to wait after that period, {@code usingWhen}
  * releases its locks and fails.
  *
- * <p>This object's monitor guards the tracked locks. No application code runs under it.
+ * <p>No application code runs under this object's monitor.
  */
 public final class UsingWhenLocksToRelease {
 
@@ -66,9 +67,13 @@ public final class UsingWhenLocksToRelease {
 
     private final ContextView outerContext;
     private final Consumer<Mono<?>> abortAcquisition;
+    @GuardedBy("this")
     private final List<TrackedLock> trackedLocks = new ArrayList<>(1);
+    @GuardedBy("this")
     private final List<Disposable> disposables = new ArrayList<>();
+    @GuardedBy("this")
     private boolean ended;
+    @GuardedBy("this")
     private boolean warned;
 
     /**

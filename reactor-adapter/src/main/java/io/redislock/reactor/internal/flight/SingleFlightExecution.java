@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.flight;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
@@ -34,7 +35,7 @@ import reactor.util.context.Context;
  * attempt. If it runs out, the flight acquires again for the remaining callers. A later caller has a timer, and its
  * maximum covers the whole wait for the result, including the computation.
  *
- * <p>This object's monitor guards the set of callers. No application code runs under it.
+ * <p>No application code runs under this object's monitor.
  */
 final class SingleFlightExecution<T> {
 
@@ -43,9 +44,12 @@ final class SingleFlightExecution<T> {
     private final FlightCaller<T> firstCaller;
     private final ValueLookupAndComputation<T> loader;
     private final ValueLookupAndComputation.LockRunner<T> lockRunner;
+    @GuardedBy("this")
     private final Set<FlightCaller<T>> callers = new LinkedHashSet<>();
     private final Disposable.Composite subscriptions = Disposables.composite();
+    @GuardedBy("this")
     private boolean closedToNewCallers;
+    @GuardedBy("this")
     private boolean computing;
     private long acquiredNanos;
     private volatile @Nullable RedisLock lock;

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.holding;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
@@ -21,8 +22,11 @@ final class AggregatedWarning {
     private final String singleFormat;
     private final String summaryFormat;
     private final Disposable.Swap timer = Disposables.swap();
+    @GuardedBy("this")
     private boolean aggregating;
+    @GuardedBy("this")
     private long suppressedCount;
+    @GuardedBy("this")
     private @Nullable String lastKey;
 
     /** The first format has a placeholder for a key, and the second for the number of locks and the last key. */
@@ -44,6 +48,7 @@ final class AggregatedWarning {
         }
     }
 
+    @GuardedBy("this")
     private void startSummaryInterval() {
         aggregating = true;
         suppressedCount = 0;

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.holding;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.Lease;
@@ -35,7 +36,7 @@ public abstract class HeldLeaseState {
     private final ReentrantHolders holders;
     private long startNanos;
     private volatile ContextView context = Context.empty();
-    /** Guarded by this object's monitor. */
+    @GuardedBy("this")
     private boolean awaitingReplicas;
     private volatile boolean revoked;
 

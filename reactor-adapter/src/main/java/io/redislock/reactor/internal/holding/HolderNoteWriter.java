@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.holding;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.HolderNote;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.store.LockStore;
@@ -29,6 +30,7 @@ public final class HolderNoteWriter {
 
     private final String instanceName;
     private final LockStore store;
+    @GuardedBy("this")
     private final Map<HeldLeaseState, StoredNote> notes = new HashMap<>();
 
     public HolderNoteWriter(String instanceName, LockStore store) {

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.holding;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -28,7 +29,7 @@ import org.jspecify.annotations.Nullable;
  * previous one, but by one second at most. A failover is one long pause, so on a real clock the list would forget the
  * releases just when they are needed.
  *
- * <p>This object's monitor guards the mutable fields of the list and of its entries.
+ * <p>This object's monitor also guards the mutable fields of its entries.
  */
 final class RecentReleasesForReplay {
 
@@ -85,17 +86,25 @@ final class RecentReleasesForReplay {
     private final TimeSource clock;
     private final BooleanSupplier rateLimited;
     /** The latest release comes first. */
+    @GuardedBy("this")
     private final Deque<Entry> entries = new ArrayDeque<>();
+    @GuardedBy("this")
     private int bytes;
     /** The artificial clock, in nanoseconds. */
+    @GuardedBy("this")
     private long position;
+    @GuardedBy("this")
     private long lastReplyNanos;
     /** Built on first use to save memory, because only {@link #excludeFromReplay} needs it. */
+    @GuardedBy("this")
     private @Nullable Map<String, Entry> entriesByOwnerValue;
     /** A late reply from an earlier pass leaves a release due, because it may have come from the old primary. */
+    @GuardedBy("this")
     private long passNumber;
     /** The pass continues with the entries whose position is below this value. */
+    @GuardedBy("this")
     private long cursor = CURSOR_START;
+    @GuardedBy("this")
     private boolean closed;
 
     RecentReleasesForReplay(TimeSource clock, BooleanSupplier rateLimited) {
@@ -125,6 +134,7 @@ final class RecentReleasesForReplay {
         return true;
     }
 
+    @GuardedBy("this")
     private boolean mustDrop(Entry oldest, long now) {
         // A due release may outstay the usual limits, except on a rate-limited server. Checks are slow there, so due
         // releases would pile up, and use up the server's quota once the checks returned to full speed.
@@ -136,6 +146,7 @@ final class RecentReleasesForReplay {
         return bytes > MAX_BYTES || position - oldest.position > RETENTION_NANOS;
     }
 
+    @GuardedBy("this")
     private void removeFromSizeAndIndex(Entry entry) {
         bytes -= entry.estimatedBytes();
         if (entriesByOwnerValue != null) {
@@ -193,6 +204,7 @@ final class RecentReleasesForReplay {
         return next.releasesByKey.isEmpty() ? dueKeysBefore(CURSOR_START, maxKeys) : next;
     }
 
+    @GuardedBy("this")
     private KeyBatchToCheck dueKeysBefore(long start, int maxKeys) {
         long now = clock.nanoTime();
         Map<LockKey, List<Entry>> keys = new LinkedHashMap<>();

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.holding;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockLoss;
 import io.redislock.reactor.internal.work.ActivityAwaitedAfterCancel;
 import io.redislock.reactor.internal.work.CallContext;
@@ -46,7 +47,9 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
      * it ends, unless it was revoked: the release must then find out whether its work has stopped, or the next holder
      * of the key could run alongside that work.
      */
+    @GuardedBy("this")
     private @Nullable Set<Holder> joinedHolders;
+    @GuardedBy("this")
     private ShutdownPhaseTracker.@Nullable PendingOperation drainBlocker;
 
     ReentrantHolders(ShutdownPhaseTracker shutdown) {
@@ -198,6 +201,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
             return state == HolderExitStatus.LEFT_LAST;
         }
 
+        @GuardedBy("ReentrantHolders.this")
         private HolderExitStatus leaveAndComputeEndState(boolean leaseHeld) {
             if (joinedHolders == null) {
                 return HolderExitStatus.LEFT_LAST;

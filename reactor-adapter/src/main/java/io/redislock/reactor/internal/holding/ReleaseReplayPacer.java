@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.holding;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -16,8 +17,6 @@ import java.time.Duration;
  *   <li>It considers the limit confirmed after a second cut-off, or if the application's releases are rejected too.
  *   <li>It then allows one key a second, until 15 seconds pass without a cut-off.
  * </ol>
- *
- * <p>This object's monitor guards all mutable fields.
  */
 final class ReleaseReplayPacer {
 
@@ -30,13 +29,19 @@ final class ReleaseReplayPacer {
 
     private final TimeSource clock;
     private final ReleaseRetryThrottle throttle;
+    @GuardedBy("this")
     private RateLimitCertainty rateLimit = RateLimitCertainty.NONE;
+    @GuardedBy("this")
     private long lastCutOffNanos;
     /** Whether a read has succeeded since the pass began or the last cut-off. */
+    @GuardedBy("this")
     private boolean anyKeyChecked;
+    @GuardedBy("this")
     private long roundStartNanos;
+    @GuardedBy("this")
     private boolean roundFailed;
     /** Whether a read of the latest round got an unrecognized error. */
+    @GuardedBy("this")
     private boolean unfamiliarError;
 
     ReleaseReplayPacer(TimeSource clock, ReleaseRetryThrottle throttle) {

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.holding;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -76,7 +77,8 @@ final class ReleaseRetryThrottle {
 
     private final TimeSource clock;
     private final ShutdownPhaseTracker shutdown;
-    /** The map and the queues are guarded by this object's monitor. */
+    /** This object's monitor also guards the state of each queue. */
+    @GuardedBy("this")
     private final Map<RetryQueueKey, RetryQueue> queues = new LinkedHashMap<>();
     /** Lets a release skip the monitor in the normal case, in which there is no queue. */
     private volatile boolean hasQueues;

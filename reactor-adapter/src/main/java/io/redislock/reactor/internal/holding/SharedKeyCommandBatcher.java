@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.holding;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
@@ -193,7 +194,7 @@ final class SharedKeyCommandBatcher {
         }
     }
 
-    /** The batch's monitor guards its flags, and its contents until it is sent. After that it accepts no commands. */
+    /** The batch's monitor guards its contents until it is sent. After that it accepts no commands. */
     private final class Batch extends Deadline {
 
         private final LockKey key;
@@ -201,7 +202,9 @@ final class SharedKeyCommandBatcher {
         /** The releases and extensions. The attempt is appended when the batch is sent. */
         private final List<BatchedCommand<?>> commands = new ArrayList<>();
         private @Nullable BatchedCommand<?> acquisition;
+        @GuardedBy("this")
         private boolean flushScheduled;
+        @GuardedBy("this")
         private boolean sent;
 
         Batch(LockKey key, Duration timeout) {

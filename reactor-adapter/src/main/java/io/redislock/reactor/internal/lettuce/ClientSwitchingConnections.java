@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.lettuce;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.lettuce.core.AbstractRedisClient;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.api.StatefulRedisConnection;
@@ -84,6 +85,7 @@ final class ClientSwitchingConnections implements Connections {
     private volatile ClientConnections lastOpened;
     private volatile @Nullable Throwable lastFailure;
     private volatile @Nullable KeyWatcher watcher;
+    @GuardedBy("this")
     private boolean closed;
 
     /**

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.overload;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
@@ -71,9 +72,13 @@ public final class AdmissionControl {
      * Created when many calls have piled up, and dropped once few are left, so that the readings from one overload do
      * not affect the next.
      */
+    @GuardedBy("this")
     private @Nullable LongPredicate heapNearlyFull;
+    @GuardedBy("this")
     private final long[] usedSlots = new long[PendingCallCategory.values().length];
+    @GuardedBy("this")
     private long pendingCalls;
+    @GuardedBy("this")
     private int callsUntilHeapReading;
 
     /** @param maxPending the limit on pending calls, or {@code null} to derive it from the heap */
@@ -164,12 +169,14 @@ public final class AdmissionControl {
         return slot;
     }
 
+    @GuardedBy("this")
     private long weightedPendingCalls() {
         return pendingCalls + (limitDependsOnHeap ? (usedSlots[PendingCallCategory.FLIGHT_JOINER.ordinal()]
                 - usedSlots[PendingCallCategory.BEHIND_ANOTHER.ordinal()]) / 2 : 0);
     }
 
     /** A heap that was found full is read for every call, so that no call is refused on an outdated reading. */
+    @GuardedBy("this")
     private boolean checkHeapNearlyFull(long load) {
         long floor = Math.max(MIN_ADMITTED_CALLS, pendingLimit / 16);
         if (load < floor / 2) {
@@ -186,6 +193,7 @@ public final class AdmissionControl {
         return full;
     }
 
+    @GuardedBy("this")
     private @Nullable PendingCallCategory findReserveSlot(CallOrigin origin, int waitersForKey) {
         long behind = usedSlots[PendingCallCategory.BEHIND_ANOTHER.ordinal()]
                 + usedSlots[PendingCallCategory.FLIGHT_JOINER.ordinal()];
@@ -200,6 +208,7 @@ public final class AdmissionControl {
         };
     }
 
+    @GuardedBy("this")
     private @Nullable PendingCallCategory slotIfReserveHasRoom(PendingCallCategory reserve, long size) {
         return usedSlots[reserve.ordinal()] < size ? reserve : null;
     }

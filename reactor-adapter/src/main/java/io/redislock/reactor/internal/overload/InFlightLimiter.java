@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.overload;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.store.LockStore;
@@ -42,15 +43,24 @@ public final class InFlightLimiter {
     private final Executor replyExecutor;
     private final Deadlines deadlines;
     private final AdaptiveInFlightLimit inFlightLimit;
+    @GuardedBy("this")
     private final CommandQueue ordinaryQueue = new CommandQueue();
+    @GuardedBy("this")
     private final CommandQueue urgentQueue = new CommandQueue();
+    @GuardedBy("this")
     private final CommandQueue outageBacklog = new CommandQueue();
+    @GuardedBy("this")
     private final ServerStallClock stallClock = new ServerStallClock();
+    @GuardedBy("this")
     private boolean stallCheckScheduled;
+    @GuardedBy("this")
     private boolean lastWasUrgent;
     /** The command that brought the number in flight up to the limit. Its latency adjusts the limit. */
+    @GuardedBy("this")
     private @Nullable QueuedCommand commandInLastSlot;
+    @GuardedBy("this")
     private int inFlight;
+    @GuardedBy("this")
     private boolean sendingQueued;
 
     public InFlightLimiter(TimeSource time) {
@@ -97,6 +107,7 @@ public final class InFlightLimiter {
         return false;
     }
 
+    @GuardedBy("this")
     private void scheduleStallCheck() {
         time.schedule(() -> replyExecutor.execute(this::advanceStallClock), ServerStallClock.CHECK_INTERVAL);
         stallCheckScheduled = true;
@@ -152,15 +163,18 @@ public final class InFlightLimiter {
         return true;
     }
 
+    @GuardedBy("this")
     private CommandQueue queueFor(boolean urgent) {
         return urgent ? urgentQueue : ordinaryQueue;
     }
 
+    @GuardedBy("this")
     private @Nullable QueuedCommand peekAlternatingQueues() {
         QueuedCommand preferred = queueFor(!lastWasUrgent).first();
         return preferred != null ? preferred : queueFor(lastWasUrgent).first();
     }
 
+    @GuardedBy("this")
     private void markInFlight(QueuedCommand command, long now) {
         command.stateEnteredNanos = now;
         command.inFlight = true;
@@ -207,6 +221,7 @@ public final class InFlightLimiter {
         refusals.run();
     }
 
+    @GuardedBy("this")
     private void demoteOutageBacklog(long silenceNanos, long now) {
         for (QueuedCommand command = ordinaryQueue.first(); command != null && command.timeoutNanos < silenceNanos;
                 command = ordinaryQueue.first()) {
@@ -218,6 +233,7 @@ public final class InFlightLimiter {
         }
     }
 
+    @GuardedBy("this")
     private @Nullable QueuedCommand peekNextCommand() {
         QueuedCommand first = peekAlternatingQueues();
         return first == null && 2 * inFlight < inFlightLimit.limit() ? outageBacklog.first() : first;

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.queue;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.store.ProcessQueueStore;
 import java.time.Duration;
@@ -55,14 +56,21 @@ public final class ProcessQueueNode {
     private final Disposable.Swap rereadTimer = Disposables.swap();
 
     private volatile State state = State.JOINING;
+    @GuardedBy("this")
     private @Nullable String predecessor;
+    @GuardedBy("this")
     private boolean joined;
     /** Whether the node that joined just before this one also belongs to this process. */
     private volatile boolean lastJoinerWasLocal;
+    @GuardedBy("this")
     private boolean leftQueue;
+    @GuardedBy("this")
     private boolean reading;
+    @GuardedBy("this")
     private boolean changedDuringRead;
+    @GuardedBy("this")
     private int unchangedReads;
+    @GuardedBy("this")
     private int predecessorHops;
 
     /**

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.store;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.util.HashMap;
 import java.util.IdentityHashMap;
@@ -59,8 +60,10 @@ public final class KeyChangeSubscriptions {
     private final KeyWatcher watcher;
     private final Predicate<String> isKeyOnServer;
     private final TimeSource time;
+    @GuardedBy("this")
     private final Map<String, ChannelState> byKey = new HashMap<>();
     private final Disposable.Swap sweepTimer = Disposables.swap();
+    @GuardedBy("this")
     private boolean sweepScheduled;
     private volatile boolean open;
 
@@ -210,6 +213,7 @@ public final class KeyChangeSubscriptions {
         return true;
     }
 
+    @GuardedBy("this")
     private void scheduleSweep() {
         if (!sweepScheduled && !byKey.isEmpty()) {
             sweepScheduled = true;

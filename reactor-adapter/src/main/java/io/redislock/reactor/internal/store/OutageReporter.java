@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.store;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.Outage;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.thread.AsyncLogger;
@@ -55,11 +56,16 @@ public final class OutageReporter {
     private volatile String failedKey = "";
 
     /** The causes that were logged since the last recovery. */
+    @GuardedBy("this")
     private final Set<String> loggedCauses = new HashSet<>();
+    @GuardedBy("this")
     private @Nullable Outage lastOutage;
     /** A repeated message reuses {@link #lastCause}, so that a flood of equal failures stays cheap. */
+    @GuardedBy("this")
     private String lastMessage = "";
+    @GuardedBy("this")
     private String lastCause = "";
+    @GuardedBy("this")
     private boolean closed;
 
     /** @param warningFormat has one placeholder, for the cause */

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.thread;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -32,12 +33,16 @@ final class GrowingThreadPool implements Executor {
     private final Scheduler timer;
     private final Duration checkInterval;
 
-    // These five fields are guarded by this object's monitor.
+    @GuardedBy("this")
     private final Queue<Runnable> queue = new LinkedList<>();
+    @GuardedBy("this")
     private final Set<PoolWorker> workers = new HashSet<>();
     /** The worker on the core thread, or {@code null} while that thread is idle. It is one of the {@link #workers}. */
+    @GuardedBy("this")
     private @Nullable PoolWorker coreWorker;
+    @GuardedBy("this")
     private boolean checkScheduled;
+    @GuardedBy("this")
     private long addedThreadCount;
 
     GrowingThreadPool(OnDemandThreadScheduler coreThread, Scheduler timer, Duration checkInterval) {
@@ -58,6 +63,7 @@ final class GrowingThreadPool implements Executor {
         }
     }
 
+    @GuardedBy("this")
     private void scheduleGrowthCheck() {
         checkScheduled = true;
         timer.schedule(() -> createThreadsIfNeeded().forEach(Thread::start), checkInterval.toNanos(),

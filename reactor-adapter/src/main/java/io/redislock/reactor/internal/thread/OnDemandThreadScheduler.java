@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.thread;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.Objects;
 import java.util.concurrent.Future;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
@@ -30,6 +31,7 @@ public final class OnDemandThreadScheduler implements Scheduler {
     private final String name;
     private final boolean mayBlock;
     private final BooleanSupplier retained;
+    @GuardedBy("this")
     private @Nullable ScheduledThreadPoolExecutor executor;
 
     OnDemandThreadScheduler(String name, boolean mayBlock, BooleanSupplier retained) {

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.time;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -13,6 +14,7 @@ public final class PerSubjectThrottle {
     private final TimeSource time;
     private final long intervalNanos;
     private final int maxSubjects;
+    @GuardedBy("this")
     private final Map<String, Long> lastAllowedNanos = new HashMap<>();
 
     public PerSubjectThrottle(TimeSource time, Duration interval, int maxSubjects) {

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.work;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.reactor.LockCallable;
 import io.redislock.reactor.RedisLock;
 import java.util.Objects;
@@ -30,7 +31,7 @@ final class BlockingWorkRunner<T> {
     private final WorkScope scope;
     private final int nestingLevel;
     private final Disposable.Composite queuedTasks = Disposables.composite();
-    /** Guarded by this object's monitor. */
+    @GuardedBy("this")
     private @Nullable Thread runningThread;
     private volatile boolean cancelled;
 

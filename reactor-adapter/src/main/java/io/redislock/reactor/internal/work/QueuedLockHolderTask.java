@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.work;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.Deadline;
@@ -154,6 +155,7 @@ final class QueuedLockHolderTask implements Disposable {
     private static final class SchedulerBacklogMonitor {
 
         private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
+        @GuardedBy("itself")
         private static final Map<Scheduler, SchedulerBacklogMonitor> BY_SCHEDULER = new WeakHashMap<>();
 
         private final AtomicInteger startedTasks = new AtomicInteger();

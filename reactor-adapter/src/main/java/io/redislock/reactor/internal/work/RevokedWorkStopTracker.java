@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.work;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
@@ -23,6 +24,7 @@ import org.jspecify.annotations.Nullable;
  */
 public abstract class RevokedWorkStopTracker {
 
+    @GuardedBy("this")
     private @Nullable Set<ActivityAwaitedAfterCancel> activities;
     private volatile @Nullable List<ActivityAwaitedAfterCancel> activitiesAtRevocation;
 

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.work;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -31,12 +32,13 @@ final class SpareThreadPool implements Scheduler {
 
     private final ThreadFactory factory;
     private final IntSupplier maxThreads;
+    @GuardedBy("this")
     private final Set<Runnable> queue = new LinkedHashSet<>();
     private final SynchronousQueue<Boolean> idleThreadWakeUps = new SynchronousQueue<>();
+    @GuardedBy("this")
     private int threadCount;
-    /**
-     * Whether a thread has been started or woken, and has not yet polled the queue. Guarded by this object's monitor.
-     */
+    /** Whether a thread has been started or woken, and has not yet polled the queue. */
+    @GuardedBy("this")
     private boolean threadStarting;
 
     SpareThreadPool(ThreadFactory factory, IntSupplier maxThreads) {

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.work;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.lease.WorkErrorMarker;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.thread.AsyncLogger;
@@ -41,8 +42,10 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
     private final boolean singleValued;
     private final WorkScope scope;
 
+    @GuardedBy("this")
     private @Nullable Subscription acquisitionSubscription;
     private @Nullable Subscription workSubscription;
+    @GuardedBy("this")
     private long requested;
     private @Nullable LockProtectingWork lock;
     /** Does not change after the lock has been acquired. */
@@ -50,6 +53,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
     private volatile boolean cancelled;
     /** Whether the work has ended or was aborted, so that its further signals are ignored. */
     private volatile boolean outcomeSettled;
+    @GuardedBy("this")
     private boolean signalled;
     private @Nullable T value;
     private @Nullable Throwable error;

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.lettuce.cluster;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.lettuce.core.cluster.SlotHash;
 import io.lettuce.core.cluster.models.partitions.RedisClusterNode;
 import io.redislock.reactor.internal.lettuce.command.Redirection;
@@ -22,13 +23,16 @@ final class SlotMap {
      * The {@link #logicalTime} at which each slot's master last changed. A refresh skips the slots that have changed
      * since it began, so that a slow refresh cannot overwrite newer information.
      */
+    @GuardedBy("this")
     private final long[] changedAt = new long[SlotHash.SLOT_COUNT];
     /**
      * The last conflict over each slot is kept between refreshes. Otherwise an outdated node that answers first would
      * move the slot back to the losing master in every refresh.
      */
     private final @Nullable ClaimConflict[] conflicts = new ClaimConflict[SlotHash.SLOT_COUNT];
+    @GuardedBy("this")
     private long logicalTime;
+    @GuardedBy("this")
     private BitSet movedSlots = new BitSet();
 
     /** A slot without a master is assigned to an arbitrary node, which will reject or redirect its commands. */
@@ -65,6 +69,7 @@ final class SlotMap {
         return new ViewMerger(++logicalTime);
     }
 
+    @GuardedBy("this")
     private void setMasterAndRecordMove(int slot, String master, long at) {
         masters.set(slot, master);
         changedAt[slot] = at;
@@ -94,6 +99,7 @@ final class SlotMap {
 
         private final long startTime;
         private final @Nullable SlotClaim[] claims = new SlotClaim[SlotHash.SLOT_COUNT];
+        @GuardedBy("SlotMap.this")
         private final Map<String, BitSet> selfReportedSlots = new HashMap<>();
 
         private ViewMerger(long startTime) {
@@ -128,6 +134,7 @@ final class SlotMap {
             }
         }
 
+        @GuardedBy("SlotMap.this")
         private void addClaims(RedisClusterNode node, long newestEpoch) {
             SlotClaim claim = new SlotClaim(Redirection.address(node.getUri()), node.getConfigEpoch());
             node.forEachSlot(slot -> {
@@ -146,6 +153,7 @@ final class SlotMap {
             });
         }
 
+        @GuardedBy("SlotMap.this")
         private boolean hasGivenUpSlot(String master, int slot) {
             BitSet own = selfReportedSlots.get(master);
             return own != null && !own.get(slot);

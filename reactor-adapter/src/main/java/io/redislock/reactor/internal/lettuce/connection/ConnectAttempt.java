@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.lettuce.core.AbstractRedisClient;
 import io.lettuce.core.RedisConnectionException;
 import io.lettuce.core.RedisURI;
@@ -51,8 +52,9 @@ public final class ConnectAttempt<T> {
     private final MonoSink<T> sink;
     /** Counts the ticks that have found a loop blocked. Only the thread that runs the ticks uses this field. */
     private int extraRounds;
-    /** This field and the next are guarded by this object's monitor. */
+    @GuardedBy("this")
     private boolean settled;
+    @GuardedBy("this")
     private final Set<Thread> threadsInLettuce = new HashSet<>();
 
     private ConnectAttempt(BooleanSupplier clientShutDown, Duration timeout,

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.net.SocketAddress;
 import java.util.Collections;
 import java.util.HashMap;
@@ -38,15 +39,20 @@ final class OldPrimaryPolicy {
     private static final int MAX_DISCONNECTS_PER_FAILOVER = 3;
 
     private final int sentinelCount;
+    @GuardedBy("this")
     private final Map<Integer, Long> epochBySentinel = new HashMap<>();
     /** The epoch above which a report means a failover, at first that of the first connection; negative if unknown. */
+    @GuardedBy("this")
     private long epoch;
     /**
      * When a Sentinel reports a failover, this server is presumed to be the old primary. The address is saved in
      * advance, because the connection may be down by then.
      */
+    @GuardedBy("this")
     private @Nullable SocketAddress lastUsedAddress;
+    @GuardedBy("this")
     private @Nullable SocketAddress avoidedAddress;
+    @GuardedBy("this")
     private int disconnectsLeft;
 
     OldPrimaryPolicy(int sentinelCount, long epoch) {
@@ -109,6 +115,7 @@ final class OldPrimaryPolicy {
         return Decision.DISCONNECT;
     }
 
+    @SuppressWarnings("GuardedBy") // Every caller holds the monitor, but the checker cannot follow anyMatch.
     private boolean isReplacedPrimary(@Nullable SocketAddress server) {
         return server != null && server.equals(avoidedAddress);
     }

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.lettuce.core.RedisChannelHandler;
 import io.lettuce.core.RedisConnectionStateListener;
 import io.lettuce.core.api.StatefulConnection;
@@ -14,6 +15,7 @@ import org.jspecify.annotations.Nullable;
  */
 final class RemoteAddressTracker implements RedisConnectionStateListener {
 
+    @GuardedBy("this")
     private final Map<Object, SocketAddress> addresses = new WeakHashMap<>();
 
     @Override

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.lettuce.loop;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.netty.util.concurrent.EventExecutor;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.thread.AsyncLogger;
@@ -43,10 +44,13 @@ public final class EventLoopWatchdog {
     /** Knows the loop's thread and its progress. It is {@code null} until the first probe has run. */
     private volatile @Nullable EventLoopBudget budget;
     private volatile boolean tickScheduled;
-    /** This field and the next three are guarded by this object's monitor. */
+    @GuardedBy("this")
     private boolean probePending;
+    @GuardedBy("this")
     private boolean blocked;
+    @GuardedBy("this")
     private int lastProgress;
+    @GuardedBy("this")
     private int stuckTicks;
 
     /** The timer's thread calls {@code onBlocked} at each tick while the loop is blocked. */

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.lettuce.replicas;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.lettuce.core.RedisCommandExecutionException;
 import io.lettuce.core.RedisException;
 import io.redislock.internal.protocol.RequiredReplicas;
@@ -64,9 +65,11 @@ final class ReplicaWaitBatcher {
     private final Deadlines timeouts = new Deadlines(TimeSource.SYSTEM);
     private final AtomicBoolean batchRunning = new AtomicBoolean();
 
-    // These three fields are guarded by this object's monitor.
+    @GuardedBy("this")
     private final Set<PendingWrite> pendingWrites = new LinkedHashSet<>();
+    @GuardedBy("this")
     private @Nullable WaitCommandConnection connection;
+    @GuardedBy("this")
     private boolean closed;
 
     private volatile String timeoutMessage;
@@ -151,6 +154,7 @@ final class ReplicaWaitBatcher {
                         awaitRemainingReplicas(waitConnection, batch, later, waitTimeout.multipliedBy(2)));
     }
 
+    @SuppressWarnings("GuardedBy") // The checker does not know that anyMatch runs its predicate under the monitor.
     private synchronized boolean isAnyWaiting(List<PendingWrite> batch) {
         return batch.stream().anyMatch(pendingWrites::contains);
     }

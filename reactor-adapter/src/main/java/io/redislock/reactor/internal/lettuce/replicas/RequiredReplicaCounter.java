@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.lettuce.replicas;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.reactor.internal.lettuce.replicas.ReplicationInfoParser.ZeroOffsetReplica;
 import java.time.Duration;
 import java.util.HashMap;
@@ -45,10 +46,14 @@ final class RequiredReplicaCounter {
         }
     }
 
+    @GuardedBy("this")
     private Map<String, SnapshotLoadingEvidence> unprovenReplicas = Map.of();
     /** The value is {@code Long.MAX_VALUE} while unknown, so that the first count does not look like an increase. */
+    @GuardedBy("this")
     private long snapshotsSent = Long.MAX_VALUE;
+    @GuardedBy("this")
     private boolean needsFullInfo = true;
+    @GuardedBy("this")
     private long lastFullInfoNanos;
 
     /**
