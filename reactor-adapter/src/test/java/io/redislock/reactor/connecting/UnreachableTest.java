@@ -2,7 +2,9 @@ package io.redislock.reactor.connecting;
 
 import io.lettuce.core.ClientOptions;
 import io.lettuce.core.ClientOptions.DisconnectedBehavior;
+import io.lettuce.core.RedisChannelHandler;
 import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisConnectionStateListener;
 import io.lettuce.core.TimeoutOptions;
 import io.lettuce.core.protocol.CommandType;
 import io.redislock.LockState;
@@ -12,6 +14,7 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.Disconnects;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
+import io.redislock.testsupport.FaultProxy;
 import java.time.Duration;
 import java.util.Map;
 import java.util.TreeMap;
@@ -185,29 +188,53 @@ class UnreachableTest {
 
     /** An acquisition is a command that writes and one that reads: the second alone finds no busy lock. */
     @Test
-    @Tag("slow")
     void lockIsAcquiredAlthoughTheClientHasDroppedItsWrite() {
+        FaultProxy proxy = FIXTURE.proxy();
         AtomicInteger drops = new AtomicInteger();
-        RedisClient client = client(ClientOptions.builder()
-                .replayFilter(command -> command.getType() == CommandType.SET && drops.incrementAndGet() > 0).build());
+        RedisClient client = FIXTURE.client(proxy.uri(), ClientOptions.builder()
+                .replayFilter(command -> command.getType() == CommandType.SET
+                        && command.getArgs().toCommandString().startsWith("key<" + key + ">")
+                        && drops.incrementAndGet() > 0).build());
         ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder);
+        forbidReplacingTheConnection(proxy, locks);
+        locks.withLock(key, lock -> Mono.empty()).block(Await.PATIENCE); // from now on by plain commands
+        LocksFixture.settle(locks, key);
 
-        Await.until("a command was dropped", () -> {
-            awaitAnswer(locks);
-            locks.withLock(key, lock -> Mono.empty()).repeat(1).blockLast(); // from now on by plain commands
-            Disconnects disconnects = Disconnects.of(client);
-            FIXTURE.server().kill();
-            disconnects.awaitOne();
-            CompletableFuture<RedisLock> acquiring =
-                    locks.acquire(FIXTURE.freshKey(), LocksFixture.PATIENT.retry(0, EXPIRY)).toFuture();
-            FIXTURE.restartServer();
+        RedisLock lock = subscribeAtDisconnect(proxy, client, locks.acquire(key, LocksFixture.PATIENT.retry(0, EXPIRY)))
+                .block(Await.PATIENCE);
 
-            // On a busy machine the call may begin when the server is known to be away, and then sends nothing.
-            Mono.fromFuture(acquiring).single()
-                    .onErrorComplete(failure -> drops.get() == 0 && failure.getMessage().contains("cannot be reached"))
-                    .block(Await.PATIENCE);
-            return drops.get() > 0;
+        assertThat(drops).hasValue(1);
+        assertThat(lock).as("the acquired lock").isNotNull();
+        assertThat(lock.release().block(Await.PATIENCE)).as("the key was ours").isTrue();
+    }
+
+    /**
+     * Fails the write probe of each further connection, so that Lettuce's own reconnect is the only way back. Otherwise
+     * a slow reconnect would be overtaken by a connection that gets all unanswered commands, also the dropped ones.
+     */
+    private static void forbidReplacingTheConnection(FaultProxy proxy, ReactiveRedisLocks locks) {
+        proxy.answerWithError("READONLY You can't write against a read only replica.", false,
+                command -> command.startsWith("DEL "));
+        awaitAnswer(locks);
+    }
+
+    /**
+     * Cuts the connection, and returns the outcome of a call that begins at that moment. Lettuce tells the client's
+     * listeners when it already applies its replay filter, but before it tells the library, whose next session would
+     * begin with scripts.
+     */
+    private static <T> Mono<T> subscribeAtDisconnect(FaultProxy proxy, RedisClient client, Mono<T> call) {
+        CompletableFuture<CompletableFuture<T>> begun = new CompletableFuture<>();
+        client.addListener(new RedisConnectionStateListener() {
+            @Override
+            public void onRedisDisconnected(RedisChannelHandler<?, ?> connection) {
+                if (!connection.isClosed() && !begun.isDone()) {
+                    begun.complete(call.toFuture());
+                }
+            }
         });
+        proxy.cut();
+        return Mono.fromFuture(begun).flatMap(Mono::fromFuture);
     }
 
     private static boolean dropsACommand(RedisClient client, ReactiveRedisLocks locks) {
