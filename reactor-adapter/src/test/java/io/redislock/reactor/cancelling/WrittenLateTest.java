@@ -13,10 +13,17 @@ import io.netty.channel.ChannelPromise;
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.internal.lettuce.command.StoreCommand;
+import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.FaultProxy;
 import java.time.Duration;
+import java.util.Collection;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -39,6 +46,7 @@ class WrittenLateTest {
     static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn();
 
     private volatile boolean standsStill;
+    private volatile boolean timersAreHeld = true;
     private final ClientResources resources = ClientResources.builder().nettyCustomizer(new NettyCustomizer() {
 
         @Override
@@ -48,8 +56,9 @@ class WrittenLateTest {
 
                 @Override
                 public void write(ChannelHandlerContext context, Object message, ChannelPromise promise) {
-                    while (standsStill) {
-                        // BlockHound lets no event loop sleep
+                    if (standsStill && containsAcquisition(message)) {
+                        timersAreHeld = false;
+                        spinWhile(() -> standsStill);
                     }
                     context.write(message, promise);
                 }
@@ -61,6 +70,8 @@ class WrittenLateTest {
 
     @AfterEach
     void shutDown() {
+        standsStill = false;
+        timersAreHeld = false;
         client.shutdown();
         resources.shutdown();
     }
@@ -74,19 +85,42 @@ class WrittenLateTest {
         ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder);
         locks.withLock(FIXTURE.freshKey(), lock -> Mono.empty()).block(Await.PATIENCE);
         String key = FIXTURE.freshKey();
+        LocksFixture.settle(locks, key);
         LockOptions options = timeoutOfTheClient ? LocksFixture.PATIENT : LocksFixture.PATIENT.commandTimeout(TIMEOUT);
         long before = FIXTURE.calls("set");
         proxy.cutOnNextReply(connectionBreaks ? 1 : 0);
+        holdUntilTheWriteBegins(task -> TimeSource.SYSTEM.schedule(task, Duration.ZERO));
+        holdUntilTheWriteBegins(task -> resources.timer().newTimeout(timeout -> task.run(), 0, TimeUnit.SECONDS));
+        standsStill = true;
 
-        Await.until("it was written late", () -> { // on a busy machine it may not get that far
-            standsStill = true;
-            assertThatThrownBy(() -> locks.acquire(key, options).block(Await.PATIENCE))
-                    .isInstanceOf(LockUnavailableException.class);
-            standsStill = false;
-            return Await.within(Duration.ofSeconds(1), () -> FIXTURE.calls("set") > before);
-        });
+        assertThatThrownBy(() -> locks.acquire(key, options).doOnError(failure -> standsStill = false)
+                .block(Await.PATIENCE)).isInstanceOf(LockUnavailableException.class);
 
+        Await.until("it was written late", () -> FIXTURE.calls("set") > before);
         Await.until("the key is free", () -> !FIXTURE.exists(key));
         locks.close().block(Await.PATIENCE);
+    }
+
+    /** Occupies a timer's only thread. A timeout that came earlier would keep the command from being written at all. */
+    private void holdUntilTheWriteBegins(Consumer<Runnable> timer) {
+        AtomicBoolean held = new AtomicBoolean();
+        timer.accept(() -> {
+            held.set(true);
+            spinWhile(() -> timersAreHeld);
+        });
+        Await.until("the timer is held", held::get);
+    }
+
+    private static boolean containsAcquisition(Object message) {
+        if (message instanceof Collection<?> batch) {
+            return batch.stream().anyMatch(WrittenLateTest::containsAcquisition);
+        }
+        return message instanceof StoreCommand<?> command && command.purpose() == StoreCommand.Purpose.ACQUISITION;
+    }
+
+    private static void spinWhile(BooleanSupplier condition) {
+        while (condition.getAsBoolean()) {
+            // BlockHound lets neither an event loop nor a timer sleep, or even call onSpinWait.
+        }
     }
 }
