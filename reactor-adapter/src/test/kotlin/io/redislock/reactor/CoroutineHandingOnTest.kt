@@ -4,6 +4,10 @@ import io.redislock.reactor.support.LocksFixture
 import java.time.Duration
 import java.util.concurrent.ThreadLocalRandom
 import java.util.concurrent.atomic.AtomicInteger
+import kotlin.coroutines.intrinsics.COROUTINE_SUSPENDED
+import kotlin.coroutines.intrinsics.intercepted
+import kotlin.coroutines.intrinsics.suspendCoroutineUninterceptedOrReturn
+import kotlin.coroutines.resume
 import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.coroutineScope
@@ -66,8 +70,8 @@ internal class CoroutineHandingOnTest {
             launch(Dispatchers.Unconfined) {
                 repeat(CALLS) {
                     locks.withLockAndAwait(key) {
-                        Mono.delay(Duration.ZERO).awaitValue()
-                        if (Thread.currentThread().name.startsWith("parallel")) { // else it came too early
+                        resumeInsideASignal()
+                        if (Thread.currentThread().name.startsWith("parallel")) {
                             insideASignal.incrementAndGet()
                         }
                     }
@@ -75,7 +79,13 @@ internal class CoroutineHandingOnTest {
             }
         }.joinAll()
 
-        assertThat(insideASignal.get()).isBetween(1, leases().toInt())
+        assertThat(insideASignal.get()).isEqualTo(CALLERS * CALLS).isLessThanOrEqualTo(leases().toInt())
+    }
+
+    /** Always suspends. An ordinary await stays on its own thread if the signal comes before it has suspended. */
+    private suspend fun resumeInsideASignal() = suspendCoroutineUninterceptedOrReturn<Unit> { continuation ->
+        Mono.delay(Duration.ZERO).subscribe { continuation.intercepted().resume(Unit) }
+        COROUTINE_SUSPENDED
     }
 
     private fun handingOn(call: suspend () -> Unit) = coroutineTest {
