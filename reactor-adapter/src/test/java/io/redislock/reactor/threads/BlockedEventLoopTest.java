@@ -9,6 +9,7 @@ import io.netty.util.internal.ThreadExecutorMap;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.reactor.support.LoggedLines;
 import io.redislock.testsupport.Await;
@@ -84,18 +85,20 @@ class BlockedEventLoopTest {
         }
     }
 
+    /** The watchdog's timer is held until the work blocks, so that no false alarm uses up the loop's rate limit. */
     @Test
     void warningNamesTheKeyAndTheBlockingCodeOnce() {
+        ThreadBlocker timer = application.newBlocker();
+        TimeSource.SYSTEM.schedule(timer::block, Duration.ZERO);
+        timer.awaitBlocked(1);
         ReactiveRedisLocks locks = application.connectLocks(application.builder(Topology.SINGLE));
         try (LoggedLines log = new LoggedLines()) {
-            // On a slow machine, a false alarm may have used up the loop's rate limit.
-            Await.until("the key is logged", () -> {
-                ThreadBlocker blocker = blockInWork(locks);
-                UnrelatedJobs.assertCallsAreServed(locks);
-                ThreadBlocker.sleep(1_000); // time enough to repeat the warning
-                blocker.close();
-                return !log.naming(CULPRIT).isEmpty();
-            });
+            blockInWork(locks);
+            timer.close();
+
+            UnrelatedJobs.assertCallsAreServed(locks);
+            Await.until("the key is logged", () -> !log.naming(CULPRIT).isEmpty());
+            ThreadBlocker.sleep(1_000); // time enough to repeat the warning
 
             assertThat(log.naming(CULPRIT)).singleElement().asString().contains("WARN", "event loop", "blocked");
             assertThat(log.with(ThreadBlocker.class.getName() + ".block(")).hasSize(1);
