@@ -45,9 +45,11 @@ class ProcessFairnessTest {
     static final LocksFixture FIXTURE = LocksFixture.onAServerOfItsOwn();
 
     private final List<FairnessProcess> processes = new ArrayList<>();
+    private final MachinePauses pauses = new MachinePauses();
 
     @AfterEach
     void end() {
+        pauses.close();
         processes.forEach(FairnessProcess::close);
     }
 
@@ -71,7 +73,8 @@ class ProcessFairnessTest {
         List<Long> shares = grantsByProcess(end);
         long total = shares.stream().mapToLong(share -> share).sum();
         List<Grant> all = inOrder();
-        Duration worst = all.stream().map(Grant::waited).max(Comparator.naturalOrder()).orElse(Duration.ZERO);
+        Duration worst = all.stream().map(grant -> grant.waited().minus(pauses.between(grant.asked(), grant.began())))
+                .max(Comparator.naturalOrder()).orElse(Duration.ZERO);
         System.out.printf("%d processes, %d callers each, %d ms of work, %d s: %s; %,.0f grants per second, "
                         + "%.2f commands for each; the worst wait was %d ms%n", PROCESSES, CALLERS, work.toMillis(),
                 TIME.toSeconds(), shares.stream().map(share -> String.format("%.1f %%", 100.0 * share / total))
