@@ -179,11 +179,18 @@ class UnreachableTest {
     /** The options of these calls would have them wait for longer than the test does. */
     @Test
     void clientThatDropsCommandsWhenDisconnectedEndsThemWhenItIsConnectedAgain() {
-        RedisClient client = client(ClientOptions.builder().replayFilter(command -> true).build());
+        FaultProxy proxy = FIXTURE.proxy();
+        RedisClient client = FIXTURE.client(proxy.uri(), ClientOptions.builder().replayFilter(command -> true).build());
         ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder);
+        forbidReplacingTheConnection(proxy, locks);
 
-        // On a busy machine the client may get the command only when it is connected again, and then sends it.
-        Await.until("a command was dropped", () -> dropsACommand(client, locks));
+        Mono<Boolean> taking = subscribeAtDisconnect(proxy, client, locks.take(key, "ours", EXPIRY));
+
+        assertThatThrownBy(() -> taking.block(Await.PATIENCE))
+                .isInstanceOfSatisfying(LockUnavailableException.class,
+                        dropped -> assertThat(dropped.outcomeUnknown()).isFalse())
+                .hasMessageContaining("replay filter");
+        assertThat(FIXTURE.exists(key)).isFalse();
     }
 
     /** An acquisition is a command that writes and one that reads: the second alone finds no busy lock. */
@@ -235,19 +242,6 @@ class UnreachableTest {
         });
         proxy.cut();
         return Mono.fromFuture(begun).flatMap(Mono::fromFuture);
-    }
-
-    private static boolean dropsACommand(RedisClient client, ReactiveRedisLocks locks) {
-        Disconnects disconnects = Disconnects.of(client);
-        FIXTURE.server().kill();
-        disconnects.awaitOne();
-        CompletableFuture<Boolean> taking = locks.take(FIXTURE.freshKey(), "ours", EXPIRY).toFuture();
-        FIXTURE.restartServer();
-
-        LockUnavailableException dropped = catchThrowableOfType(LockUnavailableException.class,
-                () -> Mono.fromFuture(taking).block(Await.PATIENCE));
-        assertThat(dropped == null || !dropped.outcomeUnknown()).isTrue();
-        return dropped != null;
     }
 
     private static RedisClient client(ClientOptions options) {
