@@ -8,6 +8,7 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.FaultProxy;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -17,6 +18,7 @@ import static io.redislock.reactor.support.Deployment.assertLockWorks;
 import static io.redislock.reactor.support.Deployment.assertStillHeld;
 import static io.redislock.reactor.support.Deployment.awaitLock;
 import static io.redislock.reactor.support.Deployment.uriForUser;
+import static org.assertj.core.api.Assertions.assertThat;
 
 /** The source that answers first is wrong about the primary. */
 class FindingThePrimaryTest {
@@ -43,17 +45,30 @@ class FindingThePrimaryTest {
         assertStillHeld(held);
     }
 
-    @Test
-    void highestEpochWinsOverAnOldPrimaryThatStillAcceptsWrites() {
+    /** The Sentinel that is listed first answers last, because only its reply is awaited without a grace period. */
+    @ParameterizedTest(name = "the stale Sentinel is listed first: {0}")
+    @ValueSource(booleans = {true, false})
+    void highestEpochWinsOverAnOldPrimaryThatStillAcceptsWrites(boolean staleIsListedFirst) {
         EmbeddedRedis old = deployment.closeAfterTest(EmbeddedRedis.start());
         EmbeddedRedis promoted = deployment.closeAfterTest(EmbeddedRedis.start());
-        RedisURI uri = uri(sentinel(old, 0, "sentinel"), sentinel(promoted, 1, "sentinel"));
-
-        // On a busy machine the second Sentinel may answer too late to count.
-        Await.until("a lock is on the new primary", () -> {
-            deployment.locks(uri).take("key", "ours", Duration.ofMinutes(1)).block(Await.PATIENCE);
-            return deployment.adminConnection(promoted).exists("key") == 1;
+        FaultProxy stale = deployment.closeAfterTest(FaultProxy.to(sentinel(old, 0, "sentinel")));
+        FaultProxy informed = deployment.closeAfterTest(FaultProxy.to(sentinel(promoted, 1, "sentinel")));
+        FaultProxy first = staleIsListedFirst ? stale : informed;
+        FaultProxy second = staleIsListedFirst ? informed : stale;
+        first.delayReplies(Duration.ofHours(1));
+        CompletableFuture<Void> answeredInOrder = CompletableFuture.runAsync(() -> {
+            Await.until("the query of the second Sentinel is over",
+                    () -> second.accepted() > 0 && second.connections() == 0);
+            first.reset();
         });
+
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.Builder.sentinel(first.host(), first.port(), "main")
+                .withSentinel(second.host(), second.port()).build());
+        locks.take("key", "ours", Duration.ofMinutes(1)).block(Await.PATIENCE);
+
+        assertThat(deployment.adminConnection(promoted).get("key")).isEqualTo("ours");
+        assertThat(deployment.adminConnection(old).get("key")).isNull();
+        answeredInOrder.join();
     }
 
     @Test
