@@ -3,6 +3,8 @@ package io.redislock.reactor.connecting;
 import io.lettuce.core.ClientOptions;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.TimeoutOptions;
+import io.lettuce.core.protocol.CommandType;
+import io.lettuce.core.protocol.RedisCommand;
 import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.LockOptions;
@@ -11,10 +13,12 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
+import io.redislock.testsupport.FaultProxy;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -66,28 +70,44 @@ class PausedServerTest {
     @Test
     @Tag("slow")
     void silenceIsToldToAllAtOnceAlsoWhenTheTimeoutOfTheClientIsShorter() {
-        RedisClient client = FIXTURE.client(FIXTURE.server().uri(), ClientOptions.builder()
-                .timeoutOptions(TimeoutOptions.enabled(Duration.ofMillis(300))).build());
+        FaultProxy proxy = FIXTURE.proxy();
+        ShortTimeoutInSilence timeouts = new ShortTimeoutInSilence();
+        RedisClient client = FIXTURE.client(proxy.uri(), ClientOptions.builder()
+                .timeoutOptions(TimeoutOptions.builder().timeoutSource(timeouts).build()).build());
         ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder);
-        Duration life = Duration.ofSeconds(1);
-        LockOptions options = LocksFixture.IMPATIENT.retry(1, Duration.ofHours(1));
-        CompletableFuture<List<Throwable>> told;
-        long put;
-        do { // until the server is paused before the key expires
-            FIXTURE.server().resume();
-            String key = FIXTURE.freshKey();
-            put = System.nanoTime();
-            FIXTURE.put(key, "another", life);
-            told = Flux.range(0, 100)
-                    .flatMap(i -> locks.acquire(key, options).<Throwable>then(Mono.empty())
-                            .onErrorResume(Mono::just), 100)
-                    .collectList().toFuture();
-            LocksFixture.awaitAnswer(locks, key);
-            FIXTURE.server().pause();
-        } while (System.nanoTime() - put > life.toNanos());
+        LockOptions options = LocksFixture.PATIENT.commandTimeout(Duration.ofSeconds(3)).retry(1, Duration.ofHours(1));
+        FIXTURE.put(key, "another", Duration.ofHours(1));
+        CompletableFuture<List<Throwable>> told = Flux.range(0, 100)
+                .flatMap(i -> locks.acquire(key, options).<Throwable>then(Mono.empty()).onErrorResume(Mono::just), 100)
+                .collectList().toFuture();
+        LocksFixture.settle(locks, key);
 
-        List<Throwable> failures = Mono.fromFuture(told).block(Await.PATIENCE); // one by one it takes 40 s
+        // Unlike a signal, this silences the server and still lets its notification wake the first waiter.
+        proxy.delayRequests(Duration.ofHours(1));
+        timeouts.silent = true;
+        FIXTURE.redis().del(key);
 
+        List<Throwable> failures = Mono.fromFuture(told).block(Await.PATIENCE);
         assertThat(failures).hasSize(100).hasOnlyElementsOfType(LockUnavailableException.class);
+        assertThat(timeouts.attemptsInSilence).as("as many as fit into one command timeout, not one for each caller")
+                .hasValueLessThan(20);
+    }
+
+    /** Gives the commands that arrange a test all the time they need. */
+    private static final class ShortTimeoutInSilence extends TimeoutOptions.TimeoutSource {
+
+        final AtomicInteger attemptsInSilence = new AtomicInteger();
+        volatile boolean silent;
+
+        @Override
+        public long getTimeout(RedisCommand<?, ?, ?> command) {
+            if (!silent) {
+                return Await.PATIENCE.toMillis();
+            }
+            if (command.getType() == CommandType.PTTL) {
+                attemptsInSilence.incrementAndGet();
+            }
+            return 300;
+        }
     }
 }
