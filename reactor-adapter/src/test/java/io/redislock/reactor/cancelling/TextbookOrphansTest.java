@@ -5,7 +5,6 @@ import io.lettuce.core.SetArgs;
 import io.lettuce.core.api.reactive.RedisReactiveCommands;
 import io.redislock.reactor.support.CancelRounds;
 import io.redislock.reactor.support.LocksFixture;
-import io.redislock.testsupport.Await;
 import java.time.Duration;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -20,7 +19,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 /**
  * What one writes without this library: {@code SET NX PX}, {@code retryWhen} with backoff, {@code usingWhen}. It leaves
  * keys behind under the same cancelling that leaves none in {@link NoOrphanTest}; that is what shows that that test can
- * see orphans at all.
+ * see orphans at all. The cancels are therefore as random as there: an arranged one would prove nothing about them.
  */
 class TextbookOrphansTest {
 
@@ -42,7 +41,7 @@ class TextbookOrphansTest {
             int first = rounds;
             new CancelRounds(ROUNDS_AT_ONCE, worked::get).cancelling(round -> textbook("textbook:" + (first + round)));
             rounds += ROUNDS_AT_ONCE;
-            left = leftAfterASecond();
+            left = orphans();
         }
         System.out.printf("textbook: %d rounds, %d worked, %d orphans%n", rounds, worked.get(), left);
         assertThat(left).isPositive();
@@ -72,8 +71,12 @@ class TextbookOrphansTest {
         return redis.reactiveRedis().eval(DELETE_IF_OWNER, ScriptOutputType.INTEGER, new String[] {key}, value);
     }
 
-    private long leftAfterASecond() {
-        Await.within(Duration.ofSeconds(1), () -> redis.redis().dbsize() == 0);
+    /**
+     * All commands share one connection, which keeps their order. The first reply follows those to the acquisitions, so
+     * the count follows every release that they have led to.
+     */
+    private long orphans() {
+        redis.redis().ping();
         return redis.redis().dbsize();
     }
 }
