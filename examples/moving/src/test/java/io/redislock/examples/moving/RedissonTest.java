@@ -6,8 +6,10 @@ import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Stream;
 
 import io.lettuce.core.RedisClient;
 import io.redislock.LockLostException;
@@ -80,8 +82,10 @@ class RedissonTest {
     @CsvSource({"READ, WRITE", "WRITE, READ", "MULTI, PLAIN"})
     void locksOfTheseTypesExcludeEachOtherInBothDeployments(RedissonLock wrapped, RedissonLock other) {
         int permits = other.options.permits().orElse(1);
+        boolean writes = wrapped == RedissonLock.WRITE || other == RedissonLock.WRITE;
 
-        Version.assertExclusion(between(wrapped), other.oldCode.apply(OLD).uncancelled(), permits);
+        Version.assertExclusion(between(wrapped), other.oldCode.apply(OLD).uncancelled(), permits,
+                () -> !writes || isAThreadParkedInRedisson());
         Version.assertExclusion(between(wrapped), Version.migrated(NEW, other.keys, other.options), permits);
     }
 
@@ -150,6 +154,17 @@ class RedissonTest {
 
         assertThat(new BothLocks(locks).withBothLocks(KEYS, locks.defaults().fenced(), lead).block(Await.PATIENCE))
                 .isPositive();
+    }
+
+    /**
+     * The release of Redisson's write lock wakes only the threads that are already parked. One that is between its
+     * failed attempt and parking sleeps until the lock would have expired.
+     */
+    private static boolean isAThreadParkedInRedisson() {
+        return Thread.getAllStackTraces().values().stream()
+                .map(stack -> Stream.of(stack).map(StackTraceElement::getClassName).toList())
+                .anyMatch(stack -> stack.containsAll(List.of(
+                        LockSupport.class.getName(), Semaphore.class.getName(), "org.redisson.RedissonLock")));
     }
 
     private Version between(RedissonLock type) {

@@ -9,6 +9,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.Lock;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 
@@ -56,13 +57,19 @@ interface Version {
 
     /** Each of the two holds the lock in turn, once with a caller that disconnects and once with work that fails. */
     static void assertExclusion(Version one, Version other, int permits) {
+        assertExclusion(one, other, permits, () -> true);
+    }
+
+    /** The same, with holders that release only when the rival can be woken. */
+    static void assertExclusion(Version one, Version other, int permits, BooleanSupplier canBeWoken) {
         for (boolean fails : new boolean[] {false, true}) {
-            assertNoUpdateIsLost(one, other, permits, fails);
-            assertNoUpdateIsLost(other, one, permits, fails);
+            assertNoUpdateIsLost(one, other, permits, fails, canBeWoken);
+            assertNoUpdateIsLost(other, one, permits, fails, canBeWoken);
         }
     }
 
-    private static void assertNoUpdateIsLost(Version holder, Version rival, int permits, boolean fails) {
+    private static void assertNoUpdateIsLost(Version holder, Version rival, int permits, boolean fails,
+            BooleanSupplier canBeWoken) {
         AtomicInteger stock = new AtomicInteger();
         AtomicInteger begun = new AtomicInteger();
         CompletableFuture<Void> write = new CompletableFuture<>();
@@ -92,6 +99,7 @@ interface Version {
             // It would wait for longer than the test does, so a missed wake-up shows.
             CompletableFuture<Boolean> next = rival.call(Duration.ofMinutes(5), stock::incrementAndGet).toFuture();
             assertThat(Await.within(Duration.ofMillis(15), next::isDone)).as("did not wait").isFalse();
+            Await.until("the rival can be woken", canBeWoken);
             write.complete(null);
 
             assertThat(next).succeedsWithin(Await.PATIENCE).isEqualTo(true);
