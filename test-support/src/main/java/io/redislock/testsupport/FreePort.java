@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
  * <p>No server gets the port of another one that is down, whose clients would then reconnect to the wrong one. So each
  * port is locked until its server is closed, by the byte with its number in a file that all JVMs of this user share.
  */
-final class FreePort {
+public final class FreePort {
 
     private static final int LOWEST = 10_000;
     private static final int BEYOND = 20_000;
@@ -35,7 +35,7 @@ final class FreePort {
     private FreePort() {}
 
     /** A port that was free a moment ago. Another program may take it first, and the caller must then try again. */
-    static synchronized int find() {
+    public static synchronized int find() {
         IOException last = null;
         for (int attempt = 0; attempt < 100; attempt++) {
             int port = ThreadLocalRandom.current().nextInt(LOWEST, BEYOND);

@@ -4,6 +4,7 @@ import io.lettuce.core.ClientOptions;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.TimeoutOptions;
 import io.lettuce.core.protocol.CommandEncoder;
+import io.lettuce.core.protocol.RedisCommand;
 import io.lettuce.core.resource.ClientResources;
 import io.lettuce.core.resource.NettyCustomizer;
 import io.netty.channel.Channel;
@@ -80,7 +81,7 @@ class WrittenLateTest {
     @CsvSource({"false, false", "false, true", "true, false", "true, true"})
     void leavesNoKey(boolean timeoutOfTheClient, boolean connectionBreaks) {
         client.setOptions(timeoutOfTheClient
-                ? ClientOptions.builder().timeoutOptions(TimeoutOptions.enabled(TIMEOUT)).build()
+                ? ClientOptions.builder().timeoutOptions(shortTimeoutWhileStandingStill()).build()
                 : ClientOptions.create());
         ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder);
         locks.withLock(FIXTURE.freshKey(), lock -> Mono.empty()).block(Await.PATIENCE);
@@ -99,6 +100,16 @@ class WrittenLateTest {
         Await.until("it was written late", () -> FIXTURE.calls("set") > before);
         Await.until("the key is free", () -> !FIXTURE.exists(key));
         locks.close().block(Await.PATIENCE);
+    }
+
+    private TimeoutOptions shortTimeoutWhileStandingStill() {
+        return TimeoutOptions.builder().timeoutSource(new TimeoutOptions.TimeoutSource() {
+
+            @Override
+            public long getTimeout(RedisCommand<?, ?, ?> command) {
+                return (standsStill ? TIMEOUT : Await.PATIENCE).toMillis();
+            }
+        }).build();
     }
 
     /** Occupies a timer's only thread. A timeout that came earlier would keep the command from being written at all. */

@@ -90,7 +90,7 @@ class PausedServerTest {
         List<Throwable> failures = Mono.fromFuture(told).block(Await.PATIENCE);
         assertThat(failures).hasSize(100).hasOnlyElementsOfType(LockUnavailableException.class);
         assertThat(timeouts.attemptsInSilence).as("as many as fit into one command timeout, not one for each caller")
-                .hasValueLessThan(20);
+                .hasValueBetween(1, 19);
     }
 
     /** Gives the commands that arrange a test all the time they need. */

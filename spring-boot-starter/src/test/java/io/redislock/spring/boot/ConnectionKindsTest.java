@@ -1,5 +1,6 @@
 package io.redislock.spring.boot;
 
+import io.redislock.testsupport.FreePort;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.UUID;
@@ -63,7 +64,7 @@ class ConnectionKindsTest {
     @Test
     void tls(@TempDir Path folder) throws Exception {
         Certificate certificate = Certificate.selfSigned(folder);
-        int port = Certificate.freePort();
+        int port = FreePort.find();
         try (EmbeddedRedis redis = EmbeddedRedis.start("tls-port " + port, "tls-cert-file " + certificate.pem(),
                 "tls-key-file " + certificate.key(), "tls-ca-cert-file " + certificate.pem(), "tls-auth-clients no")) {
             ApplicationContextRunner runner = Contexts.runner().withPropertyValues("spring.data.redis.host=127.0.0.1",

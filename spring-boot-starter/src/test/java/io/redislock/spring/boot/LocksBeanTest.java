@@ -68,11 +68,9 @@ class LocksBeanTest {
         "redislock.finish-methods-on-cancel=true, PT0S, true"
     })
     void startSaysWhetherWorkMayFinish(String property, String drainTimeout, boolean finishing, CapturedOutput log) {
-        runner.withPropertyValues(property).run(context ->
-                Await.until("it is logged", () -> log.getOut().contains("Locks are ready")));
-
-        assertThat(log.getOut())
-                .contains("drainTimeout=" + drainTimeout + "], finish-methods-on-cancel=" + finishing);
+        String expected = "drainTimeout=" + drainTimeout + "], finish-methods-on-cancel=" + finishing;
+        runner.withPropertyValues(property).run(context -> Await.until("it is logged", () -> log.getOut().lines()
+                .anyMatch(line -> line.contains("Locks are ready") && line.contains(expected))));
     }
 
     @Test

@@ -12,6 +12,7 @@ import io.redislock.spring.boot.Certificate;
 import io.redislock.spring.boot.Contexts;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.FreePort;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
@@ -28,7 +29,7 @@ class CertificateRotationTest {
     void aLeaseOutlivesAChangeOfCertificate(@TempDir Path oldFolder, @TempDir Path newFolder) throws Exception {
         Certificate old = Certificate.selfSigned(oldFolder);
         Certificate renewed = Certificate.selfSigned(newFolder);
-        int port = Certificate.freePort();
+        int port = FreePort.find();
         try (EmbeddedRedis redis = EmbeddedRedis.start("tls-port " + port, "tls-cert-file " + old.pem(),
                 "tls-key-file " + old.key(), "tls-auth-clients no");
                 RedisClient admin = RedisClient.create(redis.uri())) {

@@ -23,8 +23,9 @@ abstract class DeadlineFixture extends TransactionFixture {
     private static final Duration EXPIRY = Duration.ofSeconds(77);
 
     final Queue<Runnable> deadlines = new ConcurrentLinkedQueue<>();
+    /** Redis needs real time, so only the work's timers of exactly this length are left to the test. */
+    volatile Duration capturedDelay = EXPIRY;
 
-    /** Redis needs real time, so only the work's timers of exactly one expiry are left to the test. */
     private final TimeSource capturing = new TimeSource() {
         @Override
         public long nanoTime() {
@@ -43,7 +44,7 @@ abstract class DeadlineFixture extends TransactionFixture {
 
         @Override
         public Disposable schedule(Runnable task, Duration in) {
-            if (!in.equals(EXPIRY)) {
+            if (!in.equals(capturedDelay)) {
                 return TimeSource.super.schedule(task, in);
             }
             FutureTask<Void> deadline = new FutureTask<>(task, null);

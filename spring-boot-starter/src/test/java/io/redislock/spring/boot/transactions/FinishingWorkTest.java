@@ -10,6 +10,7 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.spring.boot.support.FlushedLog;
 import io.redislock.test.InMemoryLocks;
 import io.redislock.testsupport.Await;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
@@ -85,6 +86,7 @@ class FinishingWorkTest extends DeadlineFixture {
 
     @Test
     void rollbackWaitsForACancelThatIsStillOnItsWay() {
+        capturedDelay = Duration.ofSeconds(1); // the limit of this wait
         run(() -> {
             Sinks.Empty<Void> arrival = Sinks.empty();
             Mono<Void> inner = startedWithoutAwaiting(finishing(work).takeUntilOther(arrival.asMono()));

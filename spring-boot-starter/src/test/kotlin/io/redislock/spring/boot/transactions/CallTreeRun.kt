@@ -21,7 +21,8 @@ import reactor.core.scheduler.Schedulers
  * will reach are *doomed* from then on, and only wait for it. The cancel is sent when their commands have been
  * answered. Finishing work is not doomed by a cancel from outside, but is by a lost lock.
  *
- * Correct code therefore passes under any timing. Delays only make a fault likely to show.
+ * Delays only make a fault likely to show. Correct code passes unless a thread stands still for longer than the limits
+ * in `FinishingWork`, which run in real time here.
  */
 internal class CallTreeRun(val tree: CallTree, private val database: ObservedDatabase) {
     val connections = ObservedDatabase.Borrowed()
