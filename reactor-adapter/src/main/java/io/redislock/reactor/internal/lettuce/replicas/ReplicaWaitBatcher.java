@@ -16,6 +16,7 @@ import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
@@ -154,9 +155,8 @@ final class ReplicaWaitBatcher {
                         awaitRemainingReplicas(waitConnection, batch, later, waitTimeout.multipliedBy(2)));
     }
 
-    @SuppressWarnings("GuardedBy") // The checker does not know that anyMatch runs its predicate under the monitor.
     private synchronized boolean isAnyWaiting(List<PendingWrite> batch) {
-        return batch.stream().anyMatch(pendingWrites::contains);
+        return !Collections.disjoint(pendingWrites, batch);
     }
 
     private void completeBatchAndStartNext(List<PendingWrite> batch, WaitResult count) {
