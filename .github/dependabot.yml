@@ -23,6 +23,8 @@ updates:
       - dependency-name: "com.google.errorprone:error_prone_core"
       # Its version decides which Redis the tests get, and they check for the one in redislock.redis.version.
       - dependency-name: "org.signal:embedded-redis"
+      # r2dbc-h2 calls the internals of the H2 that it was built with.
+      - dependency-name: "com.h2database:h2"
       # The oldest Spring Boot brings JUnit 5.
       - dependency-name: "org.junit:junit-bom"
         update-types: ["version-update:semver-major"]

@@ -46,6 +46,8 @@
     <dependency>
       <groupId>io.projectreactor</groupId>
       <artifactId>reactor-core</artifactId>
+      <!-- Named, so that Dependabot raises this property together with the BOM. -->
+      <version>${reactor.version}</version>
     </dependency>
     <dependency>
       <groupId>io.lettuce</groupId>
