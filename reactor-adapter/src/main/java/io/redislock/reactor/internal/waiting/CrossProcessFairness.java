@@ -144,10 +144,17 @@ final class CrossProcessFairness {
         }
     }
 
+    private void forgetWriterMark() {
+        if (writerMark != null) {
+            writerMark.nextRenewalNanos = Nanos.NEVER;
+            writerMark = null;
+        }
+    }
+
     void onKeyAcquired(Waiter waiter, long attemptNanos, boolean roomLeft, long now) {
         if (!waiter.sharing().isShared()) {
             // The acquisition has overwritten the mark, so no command is needed to remove it.
-            writerMark = null;
+            forgetWriterMark();
         }
         entry.turn.recordAcquisition(isQueued(), attemptNanos, roomLeft, now);
         leaveQueue();
@@ -159,7 +166,7 @@ final class CrossProcessFairness {
         } else if (!waiter.sharing().isShared() && writerMark != null
                 && !writerMark.wasSetAfter(pacer.lastAttemptNanos())) {
             // Another writer has acquired the key, which overwrote the mark.
-            writerMark = null;
+            forgetWriterMark();
         }
         if (!pacer.wasAttemptedWhileHeldLocally()) {
             entry.turn.onHeldByOtherProcess();
@@ -222,7 +229,7 @@ final class CrossProcessFairness {
 
         private final LockKey key;
         private final Context context;
-        private long nextRenewalNanos = Nanos.NEVER;
+        private volatile long nextRenewalNanos = Nanos.NEVER;
 
         WaitingWriterMark(Waiter writer) {
             this.key = writer.key().with(SharingMode.READERS);
@@ -243,17 +250,30 @@ final class CrossProcessFairness {
         void setOrRenewIfDue(long now) {
             if (!isSet() || now >= nextRenewalNanos) {
                 nextRenewalNanos = Nanos.addCapped(now, RENEWAL_INTERVAL);
-                entry.steps.send(() -> sendAndNotifyLocalWaiters(entry.environment.store()
-                        .take(key, SharingMode.WAITING_WRITER_OWNER, TTL, TTL)));
+                entry.steps.send(this::sendMark);
             }
         }
 
         void remove() {
             if (isSet()) {
                 nextRenewalNanos = Nanos.NEVER;
-                entry.steps.send(() -> sendAndNotifyLocalWaiters(entry.environment.store()
-                        .release(key, SharingMode.WAITING_WRITER_OWNER, TTL)));
+                entry.steps.send(this::sendRemoval);
             }
+        }
+
+        /**
+         * Runs outside the monitor, so another thread may have sent the removal or the writer's acquisition first. The
+         * mark would then bar readers until it expired.
+         */
+        private void sendMark() {
+            sendAndNotifyLocalWaiters(entry.environment.store().take(key, SharingMode.WAITING_WRITER_OWNER, TTL, TTL));
+            if (!isSet()) {
+                sendRemoval();
+            }
+        }
+
+        private void sendRemoval() {
+            sendAndNotifyLocalWaiters(entry.environment.store().release(key, SharingMode.WAITING_WRITER_OWNER, TTL));
         }
 
         /** Tracking does not report a change to the connection that made it, so this method tells the entry itself. */
