@@ -1,9 +1,11 @@
 package io.redislock.reactor.cancelling;
 
 import io.lettuce.core.ClientOptions;
+import io.lettuce.core.RedisClient;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.Disconnects;
 import io.redislock.reactor.support.EventLog;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
@@ -31,6 +33,7 @@ class NothingKeptTest {
     private static final int CALLS = 500;
     /** A queue somewhere may hold on to its last element. */
     private static final int ALLOWED = CALLS / 50;
+    private static final LockOptions BRIEF = LockOptions.defaults().commandTimeout(Duration.ofMillis(20));
 
     @RegisterExtension
     static final LocksFixture FIXTURE = LocksFixture.onTheSharedServer();
@@ -50,21 +53,39 @@ class NothingKeptTest {
     /** Lettuce keeps a withdrawn command until it reconnects. */
     @Test
     void callsThatFailedInAnOutageKeepNothing() {
-        FaultProxy proxy = FaultProxy.to(FIXTURE.server());
-        ReactiveRedisLocks locks = FIXTURE.locks(
-                FIXTURE.client(proxy.uri(), ClientOptions.create()), builder -> builder);
-        locks.query(FIXTURE.freshKey()).block(Await.PATIENCE);
-        proxy.refuse(true);
-        proxy.cut();
-        LockOptions impatient = LockOptions.defaults().commandTimeout(Duration.ofMillis(20));
+        ReactiveRedisLocks locks = locksWhoseReconnectHangs();
 
         Flux.range(0, CALLS)
-                .flatMap(i -> call(request -> locks.acquire(FIXTURE.freshKey(), impatient).map(lock -> request.length)),
+                .flatMap(i -> call(request -> locks.acquire(FIXTURE.freshKey(), BRIEF).map(lock -> request.length)),
                         100)
                 .blockLast(Await.PATIENCE);
 
         assertNothingIsKept();
-        proxy.close();
+    }
+
+    @Test
+    void callsThatWereCancelledInAnOutageKeepNothing() {
+        ReactiveRedisLocks locks = locksWhoseReconnectHangs();
+
+        for (int i = 0; i < CALLS; i++) {
+            call(request -> locks.withLock(FIXTURE.freshKey(), BRIEF, lock -> Mono.just(request.length)))
+                    .subscribe().dispose();
+        }
+
+        assertNothingIsKept();
+    }
+
+    /** A reconnect that fails would end all commands, and so hide what they keep. */
+    private ReactiveRedisLocks locksWhoseReconnectHangs() {
+        FaultProxy proxy = FIXTURE.proxy();
+        RedisClient client = FIXTURE.client(proxy.uri(), ClientOptions.create());
+        ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder);
+        locks.query(FIXTURE.freshKey()).block(Await.PATIENCE);
+        Disconnects disconnects = Disconnects.of(client);
+        proxy.blackhole(true);
+        proxy.cut();
+        disconnects.awaitOne();
+        return locks;
     }
 
     @Test

@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import reactor.core.CoreSubscriber;
+import reactor.core.publisher.BaseSubscriber;
 import reactor.util.context.Context;
 
 /**
@@ -234,7 +235,7 @@ abstract class AcquireCall {
                 listener().unavailable(options.name(), key.name(), timeWaited(), unavailable);
             }
             releaseSlotAndReportWaitEnded();
-            subscriber().onError(failure);
+            detachSubscriber().onError(failure);
         });
     }
 
@@ -242,6 +243,7 @@ abstract class AcquireCall {
         dispatchSignal(() -> {
             listener().abandoned(options.name(), key.name(), timeWaited());
             releaseSlotAndReportWaitEnded();
+            detachSubscriber();
         });
     }
 
@@ -285,6 +287,23 @@ abstract class AcquireCall {
 
     private LockListener listener() {
         return environment.signals().listener();
+    }
+
+    /**
+     * Keeps only the subscriber's context. This call's last attempt may stay in memory for as long as a connection
+     * hangs, and would otherwise keep the caller's whole pipeline there too.
+     */
+    private CoreSubscriber<? super HeldLease> detachSubscriber() {
+        CoreSubscriber<? super HeldLease> detached = subscriber();
+        Context context = detached.currentContext();
+        subscriber = new BaseSubscriber<HeldLease>() {
+
+            @Override
+            public Context currentContext() {
+                return context;
+            }
+        };
+        return detached;
     }
 
     private CoreSubscriber<? super HeldLease> subscriber() {
