@@ -383,8 +383,8 @@ class FencingTokenTest {
         FaultProxy proxy = FIXTURE.proxy();
         ReactiveRedisLocks behind = FIXTURE.locks(FIXTURE.client(proxy.uri(), FIXTURE.client().getOptions()),
                 builder -> builder);
+        token(); // first, or its change of the watched key would be pushed, and be cut in place of the reply
         LocksFixture.settle(behind, key); // so that no other reply is on its way
-        token();
         FIXTURE.resetStats();
         proxy.cutOnNextReply(1);
 
