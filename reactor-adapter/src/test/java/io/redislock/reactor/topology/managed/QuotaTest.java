@@ -14,6 +14,7 @@ import io.redislock.testsupport.FaultProxy;
 import io.redislock.testsupport.RedisServer;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
@@ -41,15 +42,20 @@ class QuotaTest {
         FaultProxy proxy = deployment.closeAfterTest(FaultProxy.to(server));
         ReactiveRedisLocks locks = deployment.locks(RedisURI.create(proxy.uri()));
         Deployment.assertLockWorks(locks, "loads the scripts");
-        // The acquisitions run all the same, and their releases do not.
+        // The acquisitions run all the same, and their releases do not. None is sent while the errors are held back.
         proxy.answerWithError(QUOTA_ERROR, true, counted(command -> true));
-        Flux.range(0, CALLS).flatMap(call -> locks.acquire("key:" + call)
-                .doOnError(failure -> proxy.answerWithError(QUOTA_ERROR, false, counted(command -> true)))
-                .onErrorComplete(LockUnavailableException.class)).blockLast(Await.PATIENCE);
+        proxy.delayReplies(Await.PATIENCE);
+        CompletableFuture<Void> rejected = Flux.range(0, CALLS)
+                .flatMap(call -> locks.acquire("key:" + call).onErrorComplete(LockUnavailableException.class))
+                .then().toFuture();
+        Await.until("all keys are set", () -> deployment.adminConnection(server).dbsize() == CALLS);
+        proxy.answerWithError(QUOTA_ERROR, false, counted(command -> true));
+        proxy.delayReplies(Duration.ZERO);
+        assertThat(rejected).succeedsWithin(Await.PATIENCE);
 
         assertThat(Await.within(REJECTION_PERIOD, () -> commands.get() > 5 * CALLS)).as("%s commands", commands)
                 .isFalse();
-        assertThat(deployment.adminConnection(server).dbsize()).isPositive();
+        assertThat(deployment.adminConnection(server).dbsize()).isEqualTo(CALLS);
 
         proxy.answerWithError(QUOTA_ERROR, false, command -> false);
         Await.until("all keys are released", () -> deployment.adminConnection(server).dbsize() == 0);
