@@ -21,6 +21,8 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.FaultProxy;
 import java.time.Duration;
 import java.util.Collection;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
@@ -32,11 +34,12 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import reactor.core.publisher.Mono;
 
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 /**
  * An acquisition times out after Lettuce has looked whether it is over, and before it is written. Here the event loop
- * stands still in between, else for microseconds. The key must not stay, whether or not a reply comes.
+ * stands still in between, else for microseconds. Its caller is told that it had no effect, so it must not run.
  */
 @Tag("slow")
 class WrittenLateTest {
@@ -79,7 +82,7 @@ class WrittenLateTest {
 
     @ParameterizedTest(name = "timeout of the client: {0}, the connection breaks: {1}")
     @CsvSource({"false, false", "false, true", "true, false", "true, true"})
-    void leavesNoKey(boolean timeoutOfTheClient, boolean connectionBreaks) {
+    void neverRuns(boolean timeoutOfTheClient, boolean connectionBreaks) {
         client.setOptions(timeoutOfTheClient
                 ? ClientOptions.builder().timeoutOptions(shortTimeoutWhileStandingStill()).build()
                 : ClientOptions.create());
@@ -88,17 +91,23 @@ class WrittenLateTest {
         String key = FIXTURE.freshKey();
         LocksFixture.settle(locks, key);
         LockOptions options = timeoutOfTheClient ? LocksFixture.PATIENT : LocksFixture.PATIENT.commandTimeout(TIMEOUT);
-        long before = FIXTURE.calls("set");
+        List<String> sent = new CopyOnWriteArrayList<>();
+        // Fails the write probe of any further connection, which would otherwise replace this one if a timer is late.
+        proxy.answerWithError("READONLY replica", false, command -> sent.add(command) && command.startsWith("DEL "));
         proxy.cutOnNextReply(connectionBreaks ? 1 : 0);
         holdUntilTheWriteBegins(task -> TimeSource.SYSTEM.schedule(task, Duration.ZERO));
         holdUntilTheWriteBegins(task -> resources.timer().newTimeout(timeout -> task.run(), 0, TimeUnit.SECONDS));
         standsStill = true;
 
         assertThatThrownBy(() -> locks.acquire(key, options).doOnError(failure -> standsStill = false)
-                .block(Await.PATIENCE)).isInstanceOf(LockUnavailableException.class);
+                .block(Await.PATIENCE)).isInstanceOfSatisfying(LockUnavailableException.class,
+                        unavailable -> assertThat(unavailable.outcomeUnknown()).isFalse());
 
-        Await.until("it was written late", () -> FIXTURE.calls("set") > before);
-        Await.until("the key is free", () -> !FIXTURE.exists(key));
+        LocksFixture.settle(locks, key);
+        assertThat(sent).noneMatch(command -> command.matches("(SET|EVALSHA) .*")).contains("PING");
+        assertThat(FIXTURE.exists(key)).isFalse();
+        FIXTURE.put(key, "other", Await.PATIENCE);
+        assertThat(locks.query(key).block(Await.PATIENCE)).as("a later command gets its own reply").contains("other");
         locks.close().block(Await.PATIENCE);
     }
 

@@ -12,6 +12,7 @@ import io.lettuce.core.protocol.RedisCommand;
 import io.lettuce.core.protocol.TracedCommand;
 import io.lettuce.core.tracing.TraceContext;
 import io.netty.buffer.ByteBuf;
+import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CancellationException;
@@ -31,13 +32,12 @@ import org.jspecify.annotations.Nullable;
  * <pre>
  *   writes:   0 ----encode----> 1 ----encode again----> 2 ...
  *             |
- *             +---withdraw----> -1 : Lettuce drops it when its turn comes.
+ *             +---withdraw or fail----> -1 : Lettuce drops it when its turn comes.
  * </pre>
  *
- * <p>One gap is left: Lettuce checks whether a command is done a few instructions before it encodes it, on its event
- * loop, while a withdrawal comes from a timer's thread. A command withdrawn in between is written all the same, because
- * leaving it out then would shift every later reply by one. It counts as written from then on. Its listener is told so,
- * and of its reply; if the connection breaks before that, Lettuce forgets the command.
+ * <p>Lettuce checks whether a command is done shortly before it encodes it, on its event loop, while a timeout comes
+ * from a timer's thread. Leaving out a command that has ended in between would shift every later reply by one, so a
+ * {@code PING} is written in its place, and the reply is ignored.
  */
 public final class StoreCommand<R> extends Command<String, String, R> implements CompleteableCommand<R> {
 
@@ -49,10 +49,6 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
 
         /** Called at most once, and never after a reply. */
         void onFailure(StoreCommand<R> command, Throwable failure);
-
-        /** The command was written although it had ended. What is sent from now on runs after it. */
-        default void onWrittenLate() {
-        }
 
         /** The trace that the command belongs to; {@code null} when the client traces nothing. */
         default @Nullable TraceContext trace() {
@@ -328,20 +324,31 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
 
     @Override
     public void encode(ByteBuf buf) {
-        WRITES.updateAndGet(this, written -> written == WITHDRAWN ? 1 : written + 1);
+        boolean withdrawn = WRITES.updateAndGet(this, before -> before == WITHDRAWN ? before : before + 1) == WITHDRAWN;
         if (outbox != null) {
             outbox.onCommandEncoding();
         }
-        arguments.encode(getType(), buf);
-        if (isDone() && outbox != null) {
-            outbox.tryRunOnEventLoop(false, listener::onWrittenLate);
+        if (withdrawn) {
+            encodePingInstead(buf);
+        } else {
+            arguments.encode(getType(), buf);
         }
+    }
+
+    private void encodePingInstead(ByteBuf buf) {
+        output = new CommandOutput<>(StringCodec.UTF8, null) {
+
+            @Override
+            public void set(ByteBuffer pong) {
+            }
+        };
+        new Command<>(CommandType.PING, output).encode(buf);
     }
 
     @Override
     public void complete() {
         super.complete();
-        if (second == null || second.isDone()) { // withdrawn, while this was written at the last moment
+        if (second == null || second.isDone()) { // it has failed, and this reply is late
             answered();
         }
     }
@@ -375,8 +382,9 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
         }
     }
 
-    /** Whether to report the failure. That of a withdrawn command is not reported. */
+    /** Withdraws it if it is unwritten. Returns whether to report the failure: not if it was withdrawn before. */
     private boolean fails() {
-        return writes != WITHDRAWN && ENDED.compareAndSet(this, OPEN, FAILED);
+        int written = WRITES.getAndUpdate(this, before -> before == 0 ? WITHDRAWN : before);
+        return written != WITHDRAWN && ENDED.compareAndSet(this, OPEN, FAILED);
     }
 }

@@ -290,7 +290,14 @@ public final class Outbox implements CommandOutbox {
         }
     }
 
-    @Override
+    /**
+     * Schedules the task on the connection's event loop. If the caller runs on any event loop, the task starts only
+     * after the caller has returned control to that loop.
+     *
+     * @param fromAnyThread whether to accept a call from a thread that is not an event loop
+     * @return false if the calling thread is not accepted, or the event loop is unknown or shut down
+     * @see io.redislock.reactor.internal.store.LockStore#afterwards
+     */
     public boolean tryRunOnEventLoop(boolean fromAnyThread, Runnable task) {
         EventExecutor here = ThreadExecutorMap.currentExecutor();
         EventExecutor loop = eventLoop;

@@ -39,14 +39,13 @@ import reactor.core.publisher.Sinks;
  *
  * <p>A plain {@code timeout()} would cancel the command, and its late reply would be lost. Here the timeout
  * <em>withdraws</em> the command, which works only if it is not written yet. The subscriber gets a {@link StoreFailure}
- * either way, and what happens afterwards goes to that failure's {@code Aftermath}. If the client's own timeout comes
- * first, nothing is withdrawn, but there is an aftermath too.
+ * either way, and what happens afterwards goes to that failure's {@code Aftermath}. The same holds if the client's own
+ * timeout comes first.
  *
  * <p>Replies come on an event loop, the timeout on the timer, and a cancel on any thread. Whichever moves the phase to
  * {@code OVER} takes the subscriber:
  * <pre>
- *   CREATED --request--> SENT --reply, failure or cancel--------------------------> OVER
- *                          '----timeout--> TIMED_OUT --error signalled, or cancel---^
+ *   CREATED --request--> SENT --reply, failure, timeout or cancel--> OVER
  * </pre>
  *
  * @param <R> what the client decodes
@@ -115,14 +114,11 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
     private static final class Exchange<R, T> extends Deadline implements Subscription, StoreCommand.Listener<R> {
 
-        /** Lettuce needs microseconds from checking whether a command is done to writing it, on an idle processor. */
-        private static final Duration WITHDRAWAL_GRACE = Duration.ofMillis(20);
         private static final Duration BUSY_PAUSE = Duration.ofMillis(100);
 
         private static final int CREATED = 0;
         private static final int SENT = 1;
-        private static final int TIMED_OUT = 2;
-        private static final int OVER = 3;
+        private static final int OVER = 2;
 
         @SuppressWarnings("rawtypes")
         private static final AtomicIntegerFieldUpdater<Exchange> PHASE =
@@ -166,8 +162,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
         @Override
         public void cancel() {
-            int before = PHASE.getAndSet(this, OVER);
-            if (before == SENT || before == TIMED_OUT) {
+            if (PHASE.getAndSet(this, OVER) == SENT) {
                 actual = null;
                 unset();
                 StoreCommand<R> current = command;
@@ -210,7 +205,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             }
             Answer<T> answer = reply == null ? null : new Answer<>(reply, mayHaveRunBefore(replied),
                     from.sessionOf(replied));
-            CoreSubscriber<? super Answer<T>> subscriber = end(SENT);
+            CoreSubscriber<? super Answer<T>> subscriber = end();
             if (subscriber == null) {
                 aftermath().replied(answer);
             } else if (answer != null) {
@@ -231,9 +226,9 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             if (resends(failed, null, failure)) {
                 return;
             }
-            // After the client's own timeout, the reply may still come, and an unwritten command may still be written.
+            // After the client's own timeout, the reply may still come.
             boolean timeout = failure instanceof RedisCommandTimeoutException;
-            CoreSubscriber<? super Answer<T>> subscriber = end(SENT);
+            CoreSubscriber<? super Answer<T>> subscriber = end();
             if (subscriber == null) {
                 aftermath().over.tryEmitEmpty();
                 if (!timeout) {
@@ -246,12 +241,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                     + serverOf(failed).explain(failure);
             subscriber.onError(!timeout ? StoreFailure.of(message, failure, mayHaveRun)
                     : StoreFailure.timedOut(message, failure, mayHaveRun,
-                            mayHaveRun ? Mono.empty() : aftermath().over.asMono(), aftermath().late.asMono()));
-        }
-
-        @Override
-        public void onWrittenLate() {
-            aftermath().over.tryEmitEmpty();
+                            mayHaveRun ? Mono.empty() : Mono.never(), aftermath().late.asMono()));
         }
 
         /**
@@ -337,26 +327,14 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
         @Override
         protected void due() {
-            if (!PHASE.compareAndSet(this, SENT, TIMED_OUT)) {
+            CoreSubscriber<? super Answer<T>> subscriber = end();
+            if (subscriber == null) {
                 return;
             }
             StoreCommand<R> latest = Objects.requireNonNull(command, "set before the timer");
             latest.withdraw();
-            if (!mayHaveRun(latest, null)) {
-                // Lettuce may be about to write it all the same, see StoreCommand. So check again before reporting.
-                TimeSource.SYSTEM.schedule(() -> tellTimedOut(latest), WITHDRAWAL_GRACE);
-                return;
-            }
-            if (latest.timesWritten() == 0) {
+            if (earlierMayHaveRun && latest.timesWritten() == 0) {
                 aftermath().over.tryEmitEmpty(); // only earlier commands may have run, and those are over
-            }
-            tellTimedOut(latest);
-        }
-
-        private void tellTimedOut(StoreCommand<R> latest) {
-            CoreSubscriber<? super Answer<T>> subscriber = end(TIMED_OUT);
-            if (subscriber == null) {
-                return; // cancelled
             }
             Mono<Void> over = aftermath().over.asMono();
             Mono<Answer<T>> late = aftermath().late.asMono();
@@ -375,9 +353,9 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             }
         }
 
-        /** Ends the call if it is in this phase, and returns the subscriber to signal. Otherwise {@code null}. */
-        private @Nullable CoreSubscriber<? super Answer<T>> end(int expected) {
-            if (!PHASE.compareAndSet(this, expected, OVER)) {
+        /** Ends the call and returns the subscriber to signal, or {@code null} if it has ended already. */
+        private @Nullable CoreSubscriber<? super Answer<T>> end() {
+            if (!PHASE.compareAndSet(this, SENT, OVER)) {
                 return null;
             }
             unset();

@@ -2,8 +2,10 @@ package io.redislock.reactor.internal.lettuce.command;
 
 import io.lettuce.core.output.CommandOutput;
 import io.lettuce.core.protocol.RedisCommand;
+import io.netty.buffer.ByteBuf;
 import io.netty.buffer.Unpooled;
 import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -33,8 +35,10 @@ class StoreCommandTest {
         acquisition.addTo(sent);
     }
 
-    private void write(int part) {
-        sent.get(part).encode(Unpooled.buffer());
+    private String write(int part) {
+        ByteBuf written = Unpooled.buffer();
+        sent.get(part).encode(written);
+        return written.toString(StandardCharsets.US_ASCII);
     }
 
     private void answer(int part, long value) {
@@ -60,13 +64,13 @@ class StoreCommandTest {
 
     /** Lettuce had found that it was not done, and then wrote it; the second one it found done. */
     @Test
-    void replyIsReportedWhenOnlyTheFirstWasWrittenAtTheLastMoment() {
+    void pingIsWrittenInPlaceOfOneThatWasWithdrawnAtTheLastMoment() {
         assertThat(acquisition.withdraw()).isTrue();
-        write(0);
+        assertThat(write(0)).isEqualTo("*1\r\n$4\r\nPING\r\n");
         assertThat(sent.get(1).isDone()).isTrue();
         answer(0, 0);
 
-        assertThat(ends).containsExactly("torn -3");
+        assertThat(ends).isEmpty();
     }
 
     @Test

@@ -249,11 +249,12 @@ class StoreCallTest {
     }
 
     @Test
-    void commandThatIsWrittenDespiteItsWithdrawalMayHaveRun() {
+    void commandThatLettuceEncodesDespiteItsWithdrawalHasNoEffect() {
         SentCommand sent = call(SCRIPT);
         ((StoreCommand<?>) sent.command).onComplete((reply, failure) -> sent.write());
 
-        assertThat(timeOut().outcomeUnknown()).isTrue();
+        assertThat(timeOut().outcomeUnknown()).isFalse();
+        assertThat(failure().over().toFuture()).isNotDone();
     }
 
     @Test
@@ -298,19 +299,30 @@ class StoreCallTest {
         assertThat(call(SCRIPT).command.getType()).hasToString("EVALSHA");
     }
 
-    @ParameterizedTest
-    @CsvSource({"false", "true"})
-    void replyIsStillAwaitedAfterTheTimeoutOfTheClient(boolean written) {
+    @Test
+    void timeoutOfTheClientWithdrawsAnUnwrittenCommand() {
         SentCommand sent = call(SCRIPT);
-        (written ? sent.write() : sent).fail(new RedisCommandTimeoutException("late"));
+        sent.fail(new RedisCommandTimeoutException("late"));
+
+        sent.write().complete();
+
+        assertThat(failure().isTimeout()).isTrue();
+        assertThat(failure().outcomeUnknown()).isFalse();
+        assertThat(failure().over().toFuture()).isNotDone();
+        assertThat(((StoreCommand<?>) sent.command).timesWritten()).isZero();
+    }
+
+    @Test
+    void replyIsStillAwaitedAfterTheTimeoutOfTheClient() {
+        SentCommand sent = call(SCRIPT).write();
+        sent.fail(new RedisCommandTimeoutException("late"));
         StoreFailure timeout = failure();
         assertThat(timeout.isTimeout()).isTrue();
-        assertThat(timeout.outcomeUnknown()).isEqualTo(written);
-        assertThat(timeout.over().toFuture().isDone()).isEqualTo(written);
-
-        (written ? sent : sent.write()).reply(7);
-
+        assertThat(timeout.outcomeUnknown()).isTrue();
         assertThat(timeout.over().toFuture()).isCompleted();
+
+        sent.reply(7);
+
         assertThat(timeout.lateReply().map(late -> (Long) late.reply()).toFuture()).isCompletedWithValue(7L);
     }
 
