@@ -8,6 +8,7 @@ import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
+import io.redislock.testsupport.FaultProxy;
 import java.time.Duration;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -28,13 +29,15 @@ class TakeTimeoutsTest {
     @CsvSource({"1000, 1400", "1400, 1000", "60000, 1000"})
     void whatATakeGetsAfterBothTimeoutsIsGivenBack(long clientMillis, long ourMillis) throws Exception {
         FIXTURE.loadScripts();
-        RedisClient client = FIXTURE.client(FIXTURE.server().uri(), ClientOptions.builder()
+        FaultProxy proxy = FIXTURE.proxy();
+        RedisClient client = FIXTURE.client(proxy.uri(), ClientOptions.builder()
                 .timeoutOptions(TimeoutOptions.enabled(Duration.ofMillis(clientMillis))).build());
         ReactiveRedisLocks locks = FIXTURE.locks(client, builder ->
                 builder.defaults(LockOptions.defaults().commandTimeout(Duration.ofMillis(ourMillis))));
         String key = FIXTURE.freshKey();
         LocksFixture.awaitAnswer(locks, key);
         long setsBefore = FIXTURE.calls("set");
+        proxy.refuse(true); // a new connection could replace this one before its late reply is read
         FIXTURE.server().pause();
 
         assertThatThrownBy(() -> locks.take(key, "mine", Duration.ofMinutes(5)).block(Await.PATIENCE))

@@ -7,6 +7,7 @@ import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisConnectionStateListener;
 import io.lettuce.core.TimeoutOptions;
 import io.lettuce.core.protocol.CommandType;
+import io.redislock.LockOptions;
 import io.redislock.LockState;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
@@ -97,23 +98,27 @@ class UnreachableTest {
 
     @Test
     void everythingOnAServerThatDoesNotAnswerEndsInTimeWithAnUnknownOutcomeAndWhatRunsLateIsReleased() {
-        ReactiveRedisLocks locks = FIXTURE.locks(builder -> builder.defaults(LocksFixture.IMPATIENT));
-
-        runLateAndAreReleased(locks, failure -> assertThat(failure).hasMessageContaining("within 1000 ms"));
+        runLateAndAreReleased(ClientOptions.create(), LocksFixture.IMPATIENT,
+                failure -> assertThat(failure).hasMessageContaining("within 1000 ms"));
     }
 
     @Test
     void clientWithAShorterTimeoutOfItsOwnEndsByThatAndWhatRunsLateIsReleased() {
-        ReactiveRedisLocks locks = FIXTURE.locks(client(ClientOptions.builder()
-                .timeoutOptions(TimeoutOptions.enabled(Duration.ofMillis(500))).build()), builder -> builder);
+        TimeoutOptions shorter = TimeoutOptions.enabled(Duration.ofMillis(500));
 
-        runLateAndAreReleased(locks, failure -> { });
+        runLateAndAreReleased(ClientOptions.builder().timeoutOptions(shorter).build(), LocksFixture.PATIENT,
+                failure -> { });
     }
 
-    private void runLateAndAreReleased(ReactiveRedisLocks locks, Consumer<LockUnavailableException> andSo) {
+    private void runLateAndAreReleased(ClientOptions options, LockOptions defaults,
+            Consumer<LockUnavailableException> andSo) {
+        FaultProxy proxy = FIXTURE.proxy();
+        ReactiveRedisLocks locks =
+                FIXTURE.locks(FIXTURE.client(proxy.uri(), options), builder -> builder.defaults(defaults));
         FIXTURE.loadScripts();
         LocksFixture.settle(locks, key);
         FIXTURE.resetStats();
+        proxy.refuse(true); // a new connection could replace this one before the late reply to the take is read
         FIXTURE.server().pause();
 
         assertThat(failures(locks)).allSatisfy((name, failure) -> {
@@ -126,7 +131,7 @@ class UnreachableTest {
         awaitAnswer(locks);
         assertThat(FIXTURE.calls("set")).as("take, acquire, withLock and withLockMany ran late").isEqualTo(4);
         Await.until("their keys are released", () -> FIXTURE.redis().dbsize() == 0);
-        assertThat(FIXTURE.calls("del")).as("and one for each new connection that was tried").isGreaterThanOrEqualTo(4);
+        assertThat(FIXTURE.calls("del")).isEqualTo(4);
     }
 
     /** Redis has answered, and the thread that should read it waits for that. */

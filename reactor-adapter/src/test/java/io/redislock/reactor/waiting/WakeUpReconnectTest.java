@@ -58,7 +58,7 @@ class WakeUpReconnectTest {
         long before = proxy.accepted();
         proxy.cut();
         Await.until("it is connected again", () -> proxy.accepted() > before);
-        LocksFixture.settle(locks, "unused");
+        awaitTheLastAttempt();
 
         FIXTURE.redis().del(key);
 
@@ -81,11 +81,10 @@ class WakeUpReconnectTest {
     @Test
     void firstAttemptThatCouldNotBeSentYetIsWatchedToo() {
         FIXTURE.put(key, "foreign", LongWait.HOUR);
-        proxy.refuse(true);
-        proxy.cut();
+        cutAndHoldTheNextGreeting();
         LongWait wait = LongWait.begin(locks, key);
-        proxy.refuse(false);
-        LocksFixture.settle(locks, "unused");
+        proxy.delayReplies(Duration.ZERO);
+        awaitTheLastAttempt();
 
         FIXTURE.redis().del(key);
 
@@ -109,7 +108,7 @@ class WakeUpReconnectTest {
         FIXTURE.restartServer();
         FIXTURE.put(key, "another", LongWait.HOUR);
         proxy.refuse(false);
-        LocksFixture.settle(locks, "unused");
+        awaitTheLastAttempt();
 
         FIXTURE.redis().del(key);
 
@@ -120,10 +119,7 @@ class WakeUpReconnectTest {
     @Test
     void keyThatIsDeletedBetweenTheReconnectAndTrackingIsHad() {
         LongWait wait = parked();
-        FIXTURE.resetStats();
-        proxy.delayReplies(LongWait.HOUR);
-        proxy.cut();
-        Await.until("it greets the server again", () -> FIXTURE.calls("hello") > 0);
+        cutAndHoldTheNextGreeting();
 
         FIXTURE.redis().del(key);
         assertThat(FIXTURE.calls("client|tracking")).isZero();
@@ -219,6 +215,22 @@ class WakeUpReconnectTest {
             Await.until("it is connected again", () -> proxy.accepted() > before);
         }
         LockSupport.parkNanos(random(Duration.ofMillis(untilConnected ? 15 : 50)));
+    }
+
+    private void cutAndHoldTheNextGreeting() {
+        FIXTURE.resetStats();
+        proxy.delayReplies(LongWait.HOUR);
+        proxy.cut();
+        Await.until("it greets the server again", () -> FIXTURE.calls("hello") > 0);
+    }
+
+    /** A reconnect leads to further attempts, and one of them would find a free key without being woken. */
+    private void awaitTheLastAttempt() {
+        LocksFixture.settle(locks, "unused");
+        Await.until("there are no more attempts", () -> {
+            long before = FIXTURE.attempts();
+            return !Await.within(Duration.ofMillis(300), () -> FIXTURE.attempts() > before);
+        });
     }
 
     private LongWait parked() {

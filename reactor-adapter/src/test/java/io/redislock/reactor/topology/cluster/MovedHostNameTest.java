@@ -9,6 +9,7 @@ import io.lettuce.core.protocol.ProtocolVersion;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.support.Deployment;
 import io.redislock.reactor.support.LocksFixture;
+import io.redislock.reactor.support.NotificationMode;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.FaultProxy;
@@ -59,6 +60,7 @@ class MovedHostNameTest {
         client.setOptions(ClusterClientOptions.builder().protocolVersion(ProtocolVersion.RESP2).build());
         locks = deployment.locks(ReactiveRedisLocks.builder(client));
         assertLockWorks(locks, KEY);
+        NotificationMode.PUB_SUB.awaitActiveOn(locks);
     }
 
     @Test

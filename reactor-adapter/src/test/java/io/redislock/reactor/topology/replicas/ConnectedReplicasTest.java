@@ -116,7 +116,12 @@ class ConnectedReplicasTest {
         LockOptions connected = CONNECTED.commandTimeout(Duration.ofSeconds(2));
         assertThat(locks.acquire("before", CONNECTED).block(Await.PATIENCE)).isNotNull();
 
-        link.delayReplies(Duration.ofMillis(freezes ? 400 : 1500));
+        link.answerWith(command -> {
+            if (command.startsWith("PSYNC")) { // it acknowledges nothing until it has the reply
+                link.delayReplies(freezes ? Await.PATIENCE : Duration.ofMillis(1500));
+            }
+            return null;
+        });
         link.cut();
         Await.until("it is back",
                 () -> deployment.adminConnection(primary).info("replication").contains("state=online,offset=0,"));
