@@ -101,7 +101,13 @@ class TerminatedAtStartupApplication implements SmartLifecycle, ApplicationRunne
             begun.join();
             throw new IllegalStateException("The startup fails while the work runs");
         }
-        work.block();
+        if (step == Step.POST_CONSTRUCT || step == Step.LIFECYCLE_START) {
+            // Spring would interrupt an untimed wait here, but lets the JVM exit unless the thread wakes within 10 ms.
+            signalled.thenRun(startupThread::interrupt);
+            work.block(Duration.ofMinutes(2));
+        } else {
+            work.block();
+        }
     }
 
     private String migrate() throws InterruptedException {

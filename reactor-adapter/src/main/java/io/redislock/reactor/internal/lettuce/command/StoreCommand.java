@@ -36,7 +36,7 @@ import org.jspecify.annotations.Nullable;
  * </pre>
  *
  * <p>Lettuce checks whether a command is done shortly before it encodes it, on its event loop, while a timeout comes
- * from a timer's thread. Leaving out a command that has ended in between would shift every later reply by one, so a
+ * from a timer's thread. Leaving out a command that was withdrawn in between would shift every later reply by one, so a
  * {@code PING} is written in its place, and the reply is ignored.
  */
 public final class StoreCommand<R> extends Command<String, String, R> implements CompleteableCommand<R> {
