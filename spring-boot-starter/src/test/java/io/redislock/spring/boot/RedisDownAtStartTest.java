@@ -1,6 +1,7 @@
 package io.redislock.spring.boot;
 
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
@@ -14,6 +15,7 @@ import io.redislock.spring.boot.internal.LocksNotStartedFailureAnalyzer;
 import io.redislock.spring.boot.internal.connection.SpringRedisLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.FaultProxy;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -78,15 +80,28 @@ class RedisDownAtStartTest {
     @Test
     void wrongPasswordIsToldAsThat() {
         redis.restart();
-        runner.withPropertyValues("spring.data.redis.url=redis://nobody:wrong@127.0.0.1:" + redis.port())
-                .run(context -> {
-                    assertThat(context).hasFailed();
-                    FailureAnalysis analysis =
-                            new LocksNotStartedFailureAnalyzer().analyze(context.getStartupFailure());
-                    // Now and then Lettuce sees the end of the connection before the answer, and tells that.
-                    assertThat(analysis.getDescription()).containsPattern("WRONGPASS|closed prematurely|reset")
-                            .contains("127.0.0.1:" + redis.port()).doesNotContain("wrong@");
-                });
+        try (FaultProxy proxy = FaultProxy.to(redis)) {
+            // Lettuce loses the cause of a handshake that fails before it has begun to listen for the outcome.
+            proxy.blackhole(true);
+            new Thread(() -> {
+                Await.until("Lettuce listens", () -> proxy.accepted() > 0 && !isLettuceOpeningAChannel());
+                proxy.blackhole(false);
+            }).start();
+            runner.withPropertyValues("spring.data.redis.url=redis://nobody:wrong@127.0.0.1:" + proxy.port())
+                    .run(context -> {
+                        assertThat(context).hasFailed();
+                        FailureAnalysis analysis =
+                                new LocksNotStartedFailureAnalyzer().analyze(context.getStartupFailure());
+                        // Now and then Lettuce sees the end of the connection before the answer, and tells that.
+                        assertThat(analysis.getDescription()).containsPattern("WRONGPASS|closed prematurely|reset")
+                                .contains("127.0.0.1:" + proxy.port()).doesNotContain("wrong@");
+                    });
+        }
+    }
+
+    private static boolean isLettuceOpeningAChannel() {
+        return Thread.getAllStackTraces().values().stream().flatMap(Arrays::stream)
+                .anyMatch(frame -> frame.getMethodName().startsWith("initializeChannelAsync"));
     }
 
     @Test
