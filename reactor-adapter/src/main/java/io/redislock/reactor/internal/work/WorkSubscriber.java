@@ -44,17 +44,24 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
 
     @GuardedBy("this")
     private @Nullable Subscription acquisitionSubscription;
+    /**
+     * Set once, under the monitor. An abort reads it after it has settled the outcome, so either the abort finds the
+     * subscription, or {@link #onSubscribe} finds the outcome settled.
+     */
     private @Nullable Subscription workSubscription;
     @GuardedBy("this")
     private long requested;
+    // These two fields are set under the monitor when the lock arrives, and never change afterwards. Whoever reads them
+    // without it runs after the acquisition's signal, or has seen the lock under the monitor.
     private @Nullable LockProtectingWork lock;
-    /** Does not change after the lock has been acquired. */
     private boolean finishOnCancel;
     private volatile boolean cancelled;
     /** Whether the work has ended or was aborted, so that its further signals are ignored. */
     private volatile boolean outcomeSettled;
     @GuardedBy("this")
     private boolean signalled;
+    // These three fields are set once, under the monitor, together with outcomeSettled. They are read only after that,
+    // or if no lock was acquired, so reading them needs no monitor.
     private @Nullable T value;
     private @Nullable Throwable error;
     /** The thread on which the work has succeeded; {@code null} if the work is running, has failed or was aborted. */
