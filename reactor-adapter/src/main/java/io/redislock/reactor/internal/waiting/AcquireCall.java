@@ -203,23 +203,28 @@ abstract class AcquireCall {
      */
     void signalNotAcquired(@Nullable Duration holderRemaining, @Nullable Duration heldHereFor, boolean neverExpires) {
         dispatchSignal(() -> {
-            boolean mayBeData = neverExpires && environment.store().mayHoldData();
             // A key without an expiry may be application data. The exception says so, but the hint is also logged,
             // because an HTTP 409 response or a skipped job does not show the exception's message.
-            if (mayBeData && environment.dataKeyWarningLimit().tryAcquire(key.name())) {
-                LOG.warn("{}", LockNotAcquiredException.neverExpiring(key.name(), attempts, timeWaited()).getMessage());
+            if (neverExpires) {
+                warnOfKeyWithoutExpiry();
             }
             listener().notAcquired(options.name(), key.name(), timeWaited(), attempts);
             releaseSlotAndReportWaitEnded();
             if (emptyWhenBusy) {
                 subscriber().onComplete();
-            } else if (mayBeData) {
+            } else if (neverExpires && environment.store().mayHoldData()) {
                 subscriber().onError(LockNotAcquiredException.neverExpiring(key.name(), attempts, timeWaited()));
             } else {
                 subscriber().onError(new LockNotAcquiredException(key.name(), attempts, timeWaited(), holderRemaining,
                         heldHereFor));
             }
         });
+    }
+
+    void warnOfKeyWithoutExpiry() {
+        if (environment.store().mayHoldData() && environment.dataKeyWarningLimit().tryAcquire(key.name())) {
+            LOG.warn("{}", LockNotAcquiredException.neverExpiring(key.name(), attempts, timeWaited()).getMessage());
+        }
     }
 
     void signalUnavailable(Throwable reason) {
