@@ -1,5 +1,6 @@
 package io.redislock;
 
+import io.redislock.internal.protocol.WireText;
 import java.time.Duration;
 import java.util.OptionalLong;
 
@@ -18,6 +19,13 @@ import java.util.OptionalLong;
  */
 public record LocalHold(String key, Duration heldFor, Duration remaining, OptionalLong fencingToken, Stage waitsFor,
         boolean revoked) {
+
+    /** {@return the components, with the key quoted, escaped and shortened for a log} */
+    @Override
+    public final String toString() {
+        return "LocalHold[key=" + WireText.shown(key) + ", heldFor=" + heldFor + ", remaining=" + remaining
+                + ", fencingToken=" + fencingToken + ", waitsFor=" + waitsFor + ", revoked=" + revoked + ']';
+    }
 
     /** The kinds of activity that must end before a held lock is released. */
     public enum Stage {

@@ -1,5 +1,6 @@
 package io.redislock;
 
+import io.redislock.internal.protocol.WireText;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -23,6 +24,12 @@ public record LockInfo(String key, Kind kind, List<Holder> holders) {
     /** {@return the number of permits that were held, or zero if the key was not held through permits} */
     public int permitsInUse() {
         return kind == Kind.PERMITS ? holders.size() : 0;
+    }
+
+    /** {@return the components, with the key quoted, escaped and shortened for a log} */
+    @Override
+    public final String toString() {
+        return "LockInfo[key=" + WireText.shown(key) + ", kind=" + kind + ", holders=" + holders + ']';
     }
 
     /** The ways in which a key can be held. */

@@ -5,6 +5,7 @@ import io.redislock.LockOptions;
 import io.redislock.LockState;
 import io.redislock.internal.lease.Expiry;
 import io.redislock.internal.protocol.LockKey;
+import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.ReentrantHolders;
 import io.redislock.reactor.internal.holding.ReleaseSender.Outcome;
@@ -166,7 +167,7 @@ final class LockHandle implements RedisLock, UndecoratedGrantedLock {
     /** The owner value is left out: a reader of the log could release the lock with it. */
     @Override
     public String toString() {
-        return "RedisLock[key=" + key()
+        return "RedisLock[key=" + WireText.shown(key())
                 + (held.options().isFenced() ? ", fencingToken=" + held.fencingToken() : "")
                 + ", state=" + state() + ", remaining=" + remaining() + ']';
     }

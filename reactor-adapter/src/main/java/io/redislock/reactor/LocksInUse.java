@@ -1,5 +1,6 @@
 package io.redislock.reactor;
 
+import io.redislock.internal.protocol.WireText;
 import java.time.Duration;
 import java.util.List;
 import java.util.OptionalLong;
@@ -22,6 +23,13 @@ public record LocksInUse(List<Held> held, List<Waiting> waiting) {
      * @param fencingToken see {@link RedisLock#fencingToken()}
      */
     public record Held(String key, Duration heldFor, Duration remaining, OptionalLong fencingToken) {
+
+        /** {@return the components, with the key quoted, escaped and shortened for a log} */
+        @Override
+        public final String toString() {
+            return "Held[key=" + WireText.shown(key) + ", heldFor=" + heldFor + ", remaining=" + remaining
+                    + ", fencingToken=" + fencingToken + ']';
+        }
     }
 
     /**
@@ -32,5 +40,11 @@ public record LocksInUse(List<Held> held, List<Waiting> waiting) {
      * @param longest how long the first of them had waited
      */
     public record Waiting(String key, int callers, Duration longest) {
+
+        /** {@return the components, with the key quoted, escaped and shortened for a log} */
+        @Override
+        public final String toString() {
+            return "Waiting[key=" + WireText.shown(key) + ", callers=" + callers + ", longest=" + longest + ']';
+        }
     }
 }

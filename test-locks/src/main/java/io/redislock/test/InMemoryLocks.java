@@ -3,6 +3,7 @@ package io.redislock.test;
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.LeaseClock;
+import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ForwardingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -112,7 +113,7 @@ public final class InMemoryLocks extends ForwardingLocks {
      */
     public void lose(String key) {
         if (isBusyElsewhere(key) || store.value(key).isEmpty()) {
-            throw new IllegalStateException("The lock \"" + key + "\" cannot be lost: it is not held here. "
+            throw new IllegalStateException("The lock " + WireText.shown(key) + " cannot be lost: it is not held here. "
                     + "The work under it must be running; in a test it can be Mono.never()");
         }
         time.runAndAnnounceLosses(() -> store.delete(key));
