@@ -2,6 +2,7 @@ package shop;
 
 import static shop.PaymentResource.answer;
 
+import io.quarkus.hibernate.reactive.panache.Panache;
 import io.quarkus.hibernate.reactive.panache.common.WithSession;
 import io.smallrye.mutiny.Uni;
 import jakarta.inject.Inject;
@@ -21,6 +22,9 @@ public class VariantsResource {
 
     @Inject
     PaymentResource payments;
+
+    @Inject
+    Bank bank;
 
     @Inject
     Customer customer;
@@ -49,6 +53,22 @@ public class VariantsResource {
     @Cancellable
     public Uni<Response> cancellable(String order) {
         return payments.pay(order);
+    }
+
+    /** Writes its row before it calls the bank, so that a loss has something to roll back. */
+    @POST
+    @Path("/{order}/write-first")
+    public Uni<Response> writeFirst(String order) {
+        Payment payment = new Payment(order, customer.name(), "pending");
+        return answer(locks.withLock("order:" + order, () -> Panache.withTransaction(
+                () -> payment.<Payment>persistAndFlush().call(() -> bank.charge(order)))));
+    }
+
+    @POST
+    @Path("/{order}/write-first-with-session")
+    @WithSession
+    public Uni<Response> writeFirstWithSession(String order) {
+        return writeFirst(order);
     }
 
     @POST

@@ -2,6 +2,7 @@ package shop;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 import static shop.Shop.assertAnswer;
 
 import java.io.IOException;
@@ -72,15 +73,17 @@ class PaymentTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"payment", "with-session"})
+    @ValueSource(strings = {"write-first", "write-first-with-session"})
     void aLostLockRollsBackAndInvitesNoRetry(String endpoint) throws IOException {
         var response = SHOP.postAndHold(order, endpoint);
+        assertTrue(SHOP.hasUncommittedWrite());
 
         assertEquals(1, SHOP.redis.del("order:" + order));
 
         assertAnswer(500, false, response.join());
         assertEquals("The payment may have been made", response.join().body());
         SHOP.bank.reply(order);
+        Shop.awaitThat("the transaction ends", () -> !SHOP.hasUncommittedWrite());
         assertEquals("", SHOP.payerOf(order));
     }
 

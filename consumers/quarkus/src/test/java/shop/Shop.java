@@ -129,6 +129,12 @@ final class Shop implements BeforeAllCallback, AfterAllCallback {
         return postgres.query("select payer from payment where id = '" + order + "'");
     }
 
+    /** Whether a transaction that is still open has written to the table of payments. */
+    boolean hasUncommittedWrite() throws IOException {
+        return !postgres.query("select pid from pg_locks where relation = 'payment'::regclass "
+                + "and mode = 'RowExclusiveLock'").isEmpty();
+    }
+
     String log() throws IOException {
         return Files.readString(log);
     }
