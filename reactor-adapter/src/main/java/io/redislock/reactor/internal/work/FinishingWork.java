@@ -51,9 +51,13 @@ public final class FinishingWork {
         return !detached || isCancelled();
     }
 
+    Mono<?> newCancelDeadline() {
+        return scope.time().delayThenLeaveTimerThread(CANCEL_IN_TRANSIT).cache();
+    }
+
     /** Completes only if no cancel has arrived in time. */
-    Mono<Void> whenFoundDetached() {
-        return scope.time().delayThenLeaveTimerThread(CANCEL_IN_TRANSIT).flatMap(tick -> {
+    Mono<Void> whenFoundDetached(Mono<?> deadline) {
+        return deadline.flatMap(tick -> {
             detached = true;
             return isCancelled() ? Mono.never() : Mono.empty();
         });

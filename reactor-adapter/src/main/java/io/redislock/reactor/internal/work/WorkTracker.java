@@ -28,6 +28,8 @@ public final class WorkTracker {
     private final Set<Entry> entries = Collections.synchronizedSet(new LinkedHashSet<>());
     private volatile @Nullable WorkTracker enclosing;
     private volatile boolean hadCancelledWork;
+    /** When a rollback stops waiting for cancels, also those of work that begins during the wait. */
+    private volatile @Nullable Mono<?> cancelDeadline;
 
     public Context addToContext(Context caller) {
         enclosing = caller.getOrDefault(WorkTracker.class, null);
@@ -63,6 +65,11 @@ public final class WorkTracker {
             trackers.add(tracker);
         }
         return trackers;
+    }
+
+    public boolean hasFinishingWorkOutside(WorkTracker inner) {
+        return new ArrayList<>(entries).stream().anyMatch(entry ->
+                entry.work != null && entry.work.scope().isRunning() && !entry.trackers.contains(inner));
     }
 
     public Mono<Void> awaitCoroutines() {
@@ -102,7 +109,7 @@ public final class WorkTracker {
             if (running.isEmpty()) {
                 return Mono.empty();
             }
-            Mono<Void> ended = Mono.when(running.stream().map(Entry::whenEnded).toList());
+            Mono<Void> ended = Mono.when(running.stream().map(entry -> entry.whenEnded(this)).toList());
             List<FinishingWork> works = running.stream().map(entry -> entry.work).filter(Objects::nonNull).toList();
             return FinishingWork.warnIfOverdue(works, ended).then(await(awaited));
         });
@@ -122,9 +129,22 @@ public final class WorkTracker {
             trackers.forEach(tracker -> tracker.entries.add(this));
         }
 
-        Mono<Void> whenEnded() {
-            return work == null ? end.asMono()
-                    : work.awaitEndOrLoss(end.asMono()).doOnSuccess(none -> dispose()).or(work.whenFoundDetached());
+        Mono<Void> whenEnded(WorkTracker waiter) {
+            if (work == null) {
+                return end.asMono();
+            }
+            Mono<Void> ended = work.awaitEndOrLoss(end.asMono()).doOnSuccess(none -> dispose());
+            if (work.isCancelled()) {
+                return ended;
+            }
+            // The failure of a nested call reaches one tracker after another, so they share the first one's deadline.
+            Mono<?> deadline = trackers.stream().map(tracker -> tracker.cancelDeadline).filter(Objects::nonNull)
+                    .findFirst().orElse(null);
+            if (deadline == null) {
+                deadline = work.newCancelDeadline();
+                waiter.cancelDeadline = deadline;
+            }
+            return ended.or(work.whenFoundDetached(deadline));
         }
 
         @Override

@@ -207,6 +207,31 @@ class FinishingWorkTest extends DeadlineFixture {
         });
     }
 
+    @ParameterizedTest
+    @EnumSource(names = {"UNDER_A_LOCK", "OUTSIDE_ANY_LOCK"})
+    void rollbackGivesAllCallsOfAJobOneSecondInAll(Owner owner) {
+        capturedDelay = Duration.ofSeconds(1);
+        run(() -> {
+            Sinks.Empty<Void> second = Sinks.empty();
+            Mono<Void> job = Mono.when(finishing(work),
+                    second.asMono().then(locks.withLock("other", options(), lock -> steps.step("later"))));
+            steps.pause("later");
+            Mono<Void> failing = startedWithoutAwaiting(job).then(timeout.asMono()).then(soldOut());
+            (owner == Owner.UNDER_A_LOCK ? accounts.lockedTransaction(accounts.required(failing))
+                    : accounts.required(failing)).onErrorComplete().subscribe();
+            steps.awaitStart("work");
+            timeout.tryEmitEmpty();
+            Await.until("the rollback waits", () -> !deadlines.isEmpty());
+            second.tryEmitEmpty();
+            steps.awaitStart("later");
+
+            deadlines.remove().run();
+
+            awaitHistory("begin rollback");
+            steps.resume("later");
+        });
+    }
+
     @Test
     void cleanupAfterALossCommitsWorkThatWasNotCancelled() {
         run(() -> {
