@@ -170,6 +170,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
         if (waiting != null) {
             waiting.cancel();
         } else if (held != null && finishOnCancel) {
+            scope.onCancelIgnored();
             scope.enclosingLockLosses().takeUntilOther(held.lost())
                     .subscribe(this::abortWorkAndSignalLoss, this::abortWorkAndSignalLoss);
             request(Long.MAX_VALUE);

@@ -4,11 +4,17 @@ import static io.redislock.testsupport.Await.PATIENCE;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.reactor.ReactiveRedisLocks;
+import java.util.Iterator;
+import java.util.LinkedHashSet;
+import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.transaction.reactive.ReactiveResourceSynchronization;
+import org.springframework.transaction.reactive.TransactionContextManager;
+import org.springframework.transaction.reactive.TransactionSynchronization;
 import org.springframework.transaction.reactive.TransactionSynchronizationManager;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
@@ -73,6 +79,62 @@ class SuspendedTransactionTest extends TransactionFixture {
             assertThat(accounts.lockedTransaction(accounts.required(bindSession).then(hasSession)).block(PATIENCE))
                     .isTrue();
         });
+    }
+
+    @Test
+    void parallelBranchMayBindAResourceWhileTheContextIsCopied() {
+        runner().run(context -> {
+            Accounts accounts = context.getBean(Accounts.class);
+            Mono<Void> bindDuringNextCopy = TransactionContextManager.currentContext().doOnNext(transaction -> {
+                Map<Object, Object> resources = transaction.getResources();
+                resources.put(new Object() {
+                    @Override
+                    public int hashCode() {
+                        if (resources.containsKey("last")) {
+                            resources.putIfAbsent(SESSION, "open");
+                        }
+                        return 0;
+                    }
+
+                    @Override
+                    public boolean equals(Object other) {
+                        return this == other;
+                    }
+                }, "hashed by the copy");
+                resources.put("last", "makes the copy go on");
+            }).then();
+
+            assertThat(accounts.lockedTransaction(bindDuringNextCopy.then(accounts.required(hasSession)))
+                    .block(PATIENCE)).isTrue();
+        });
+    }
+
+    @Test
+    void parallelBranchMayAddACallbackWhileFinishingWorkIsRegistered() {
+        runner().run(context -> {
+            Accounts accounts = context.getBean(Accounts.class);
+            ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);
+            @SuppressWarnings("serial")
+            Set<TransactionSynchronization> callbacks = new LinkedHashSet<>(Set.of(newCallback())) {
+                @Override
+                public Iterator<TransactionSynchronization> iterator() {
+                    Iterator<TransactionSynchronization> begun = super.iterator();
+                    if (size() == 1) {
+                        add(newCallback());
+                    }
+                    return begun;
+                }
+            };
+            Mono<String> finishing = locks.withLock(KEY, locks.defaults().finishOnCancel(), lock -> Mono.just("done"));
+
+            assertThat(accounts.required(TransactionContextManager.currentContext()
+                    .doOnNext(its -> its.setSynchronizations(callbacks)).then(finishing)).block(PATIENCE))
+                    .isEqualTo("done");
+        });
+    }
+
+    private static TransactionSynchronization newCallback() {
+        return new TransactionSynchronization() { };
     }
 
     @Test

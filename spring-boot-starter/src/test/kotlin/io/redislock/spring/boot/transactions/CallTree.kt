@@ -43,7 +43,12 @@ internal class Call(val shape: Shape, val lock: Lock?, val transaction: Demarcat
 }
 
 /** What a call returns. Its body is written with coroutines for the last two, and with Reactor for the others. */
-internal enum class Shape(val isKotlin: Boolean) { MONO(false), FLUX(false), SUSPENDING(true), FLOW(true) }
+internal enum class Shape(val isKotlin: Boolean, val isStream: Boolean) {
+    MONO(false, false),
+    FLUX(false, true),
+    SUSPENDING(true, false),
+    FLOW(true, true),
+}
 
 /** @param annotated whether this is `@Locked`, rather than `withLock` or one of its variants */
 internal class Lock(val key: String, val reentrant: Boolean, val annotated: Boolean, val finishOnCancel: Boolean) {

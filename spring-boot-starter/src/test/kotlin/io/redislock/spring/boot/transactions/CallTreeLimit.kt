@@ -8,6 +8,12 @@ internal enum class CallTreeLimit {
      */
     UNLOCKED_REQUIRES_NEW,
 
+    /**
+     * As in plain Spring, the consumer of a stream runs in the stream's own transaction, and so does all that runs
+     * beside that consumer: a parallel branch, or a caller and the finishing work that it has timed out.
+     */
+    STREAM_BESIDE_OTHER_WORK,
+
     /** With an application's own locks bean, only `@Transactional` under a lock waits for finishing work. */
     OWN_LOCKS_BEAN,
 
@@ -34,13 +40,25 @@ internal enum class CallTreeLimit {
                 (path - inTransaction.drop(1).toSet()).any { it is Call && it.lock != null }
             return when {
                 call.transaction == Demarcation.REQUIRES_NEW && !underLock &&
-                    (tree.mishap != Mishap.NONE || branches(tree.root, except = call)) -> UNLOCKED_REQUIRES_NEW
+                    (tree.mishap != Mishap.NONE || path.any { it is InParallel || it is Timeout }) ->
+                    UNLOCKED_REQUIRES_NEW
+                call.transaction == Demarcation.REQUIRES_NEW && call.shape.isStream &&
+                    (inTransaction.any { it is InParallel } || abandonsFinishingWork(tree.setup, owner, call)) ->
+                    STREAM_BESIDE_OTHER_WORK
                 !tree.setup.finishes(call.lock, call.shape) -> null
                 tree.setup == Setup.OWN_LOCKS_BEAN && !isOwnerUnderLock -> OWN_LOCKS_BEAN
                 mayCommitOvertakeCancel(tree.setup, inTransaction) -> CANCEL_IN_TRANSIT
                 else -> null
             }
         }
+
+        private fun abandonsFinishingWork(setup: Setup, step: Step, except: Call, timed: Boolean = false): Boolean =
+            step !== except && (
+                (timed && step is Call && setup.finishes(step.lock, step.shape)) || step.children.any {
+                    val survived = step is Timeout && step.fallback != null && it === step.body
+                    abandonsFinishingWork(setup, it, except, timed || survived)
+                }
+                )
 
         private fun mayCommitOvertakeCancel(setup: Setup, path: List<Step>) = path.indices.any { index ->
             val timeout = path[index] as? Timeout
@@ -65,8 +83,5 @@ internal enum class CallTreeLimit {
             return calls.lastOrNull { it.transaction == Demarcation.REQUIRES_NEW }
                 ?: calls.firstOrNull { it.transaction != null }
         }
-
-        private fun branches(step: Step, except: Step): Boolean =
-            step !== except && (step is InParallel || step is Timeout || step.children.any { branches(it, except) })
     }
 }

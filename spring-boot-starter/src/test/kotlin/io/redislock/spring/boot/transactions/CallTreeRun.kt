@@ -35,6 +35,9 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
     /** The owners of the transactions that contain finishing work which the loss of the root's lock has stopped. */
     private val cutShort: MutableSet<Place> = ConcurrentHashMap.newKeySet()
 
+    /** The places that have begun a transaction, and whose body was cancelled. */
+    private val cancelledOwners: MutableSet<Place> = ConcurrentHashMap.newKeySet()
+
     // These two, and the marks of the places, are guarded by this object's monitor.
     private val commandsInFlight = HashSet<Place>()
     private val announced = HashMap<Place, Sinks.Empty<Void>>()
@@ -130,6 +133,7 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
                     if (isLockLost) parent!!.owner?.let(cutShort::add) else violations += "$call was cancelled"
                 }
             }
+            if (cancelled && beginsTransaction) cancelledOwners += this
             runningBodies.decrementAndGet()
         }
 
@@ -175,7 +179,7 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
         fun leftovers() = listOfNotNull(
             "the call has not ended".takeUnless { hasCallEnded() },
             "a body is still running".takeIf { runningBodies.get() > 0 },
-            "a connection is left".takeIf { connections.count.get() > 0 },
+            "a connection is left".takeIf { connections.open.isNotEmpty() },
         ).ifEmpty { keys.filter(isLocked).map { "the key $it is left" } }
         if (!Await.within(Await.PATIENCE) { leftovers().isEmpty() }) violations += leftovers()
 
@@ -186,6 +190,7 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
             if (!rolledBack && row !in rows) violations += "write $row is lost"
         }
         if (cutShort.any { it.transaction?.end == End.COMMIT }) violations += "half the work was committed after a loss"
+        if (cancelledOwners.any { it.transaction?.end == End.COMMIT }) violations += "a cancelled body has committed"
         return violations.toList()
     }
 

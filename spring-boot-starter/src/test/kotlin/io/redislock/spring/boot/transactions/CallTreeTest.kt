@@ -6,18 +6,14 @@ import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.spring.boot.Contexts
 import io.redislock.testsupport.Await
 import io.redislock.testsupport.RedisServer
-import java.nio.file.Path
 import java.util.UUID
 import java.util.concurrent.TimeUnit
-import kotlin.random.Random
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.Test
 import org.springframework.beans.factory.BeanFactory
 import org.springframework.r2dbc.connection.R2dbcTransactionManager
 import org.springframework.transaction.reactive.TransactionalOperator
-import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
-import reactor.core.scheduler.Schedulers
 
 /**
  * Runs generated programs of locks and transactions on Spring's proxies, a pooled database and Redis. [CallTreeRun] has
@@ -29,27 +25,17 @@ internal class CallTreeTest {
     @Test
     @org.junit.jupiter.api.Timeout(1, unit = TimeUnit.HOURS)
     fun everyTransactionIsAllOrNothing() {
-        val fresh = System.getProperty("trees")?.toInt()
-        val chosen = System.getProperty("seed")?.toLongOrNull()
-        val first = chosen ?: if (fresh == null) 0 else Random.nextLong(1_000_000_000)
-        val seeds = first until first + (fresh ?: if (chosen == null) FIXED_TREES else 1)
-        println("Seeds $seeds")
+        val seeds = GeneratedTests.chooseSeeds(FIXED_TREES)
 
-        val failures = withDatabase { database ->
-            RedisClient.create(RedisServer.shared().uri()).use { redis ->
-                seeds.groupBy(Setup::of).flatMap { (setup, its) -> runAll(setup, its, database, redis) }
+        val failures = GeneratedTests.withDatabase { url ->
+            ObservedDatabase(url, "written").use { database ->
+                RedisClient.create(RedisServer.shared().uri()).use { redis ->
+                    seeds.groupBy(Setup::of).flatMap { (setup, its) -> runAll(setup, its, database, redis) }
+                }
             }
         }
 
         assertThat(failures).withFailMessage { failures.joinToString("\n", "Rules were broken:\n") }.isEmpty()
-    }
-
-    private fun <T> withDatabase(use: (ObservedDatabase) -> T): T {
-        val binaries = System.getProperty("redislock.postgres").orEmpty()
-        if (binaries.isEmpty()) return ObservedDatabase("r2dbc:h2:mem:///trees").use(use)
-        return PostgresServer(Path.of(binaries)).use { postgres ->
-            ObservedDatabase(postgres.start("-c max_connections=${ObservedDatabase.MAX_SIZE + 10}")).use(use)
-        }
     }
 
     private fun runAll(setup: Setup, seeds: List<Long>, database: ObservedDatabase, redis: RedisClient): List<String> {
@@ -69,12 +55,7 @@ internal class CallTreeTest {
         }
         val failures = mutableListOf<String>()
         runner.run { beans ->
-            failures += Flux.fromIterable(seeds)
-                .flatMap({ seed ->
-                    Mono.defer { Mono.justOrEmpty<String>(runOne(CallTreeGenerator.generate(seed), beans, database)) }
-                        .subscribeOn(Schedulers.boundedElastic())
-                }, TREES_AT_ONCE)
-                .take(MAX_FAILURES).toIterable()
+            failures += GeneratedTests.findFailures(seeds) { runOne(CallTreeGenerator.generate(it), beans, database) }
         }
         return failures
     }
@@ -104,7 +85,5 @@ internal class CallTreeTest {
 
     private companion object {
         const val FIXED_TREES = 400
-        const val TREES_AT_ONCE = 16
-        const val MAX_FAILURES = 3L
     }
 }

@@ -6,7 +6,10 @@ import io.r2dbc.spi.Connection
 import io.r2dbc.spi.ConnectionFactories
 import io.r2dbc.spi.ConnectionFactory
 import io.r2dbc.spi.ConnectionFactoryMetadata
+import io.r2dbc.spi.Statement
+import io.r2dbc.spi.TransactionDefinition
 import io.redislock.testsupport.Await
+import java.util.concurrent.ConcurrentHashMap
 import java.util.concurrent.atomic.AtomicInteger
 import org.springframework.r2dbc.connection.ConnectionFactoryUtils
 import org.springframework.r2dbc.core.DatabaseClient
@@ -14,27 +17,30 @@ import reactor.core.publisher.Mono
 import reactor.core.publisher.Sinks
 
 /** A pooled database with one table, which shows how each connection's transaction has ended. */
-internal class ObservedDatabase(url: String) : ConnectionFactory, AutoCloseable {
+internal class ObservedDatabase(url: String, private val table: String) : ConnectionFactory, AutoCloseable {
     private val pool = ConnectionPool(
         ConnectionPoolConfiguration.builder(ConnectionFactories.get(url)).initialSize(0).maxSize(MAX_SIZE).build(),
     )
     private val client = DatabaseClient.create(this)
 
     init {
-        client.sql("create table written (seed bigint, id int)").then().block(Await.PATIENCE)
+        client.sql("create table $table (seed bigint, id int)").then()
+            .then(client.sql("create index on $table (seed)").then()).block(Await.PATIENCE)
     }
 
-    fun write(seed: Long, row: Int): Mono<Void> = client.sql("insert into written values ($seed, $row)").then()
+    fun write(seed: Long, row: Int): Mono<Void> = client.sql("insert into $table values ($seed, $row)").then()
 
-    fun rows(seed: Long): Set<Int> = client.sql("select id from written where seed = $seed")
-        .mapValue(Int::class.javaObjectType).all().collectList().block(Await.PATIENCE)!!.toSet()
+    fun read(seed: Long): Mono<List<Int>> = client.sql("select id from $table where seed = $seed order by id")
+        .mapValue(Int::class.javaObjectType).all().collectList()
+
+    fun rows(seed: Long): Set<Int> = read(seed).block(Await.PATIENCE)!!.toSet()
 
     /** Subscribe to this only inside a transaction. */
     fun currentConnection(): Mono<ObservedConnection> =
         ConnectionFactoryUtils.getConnection(this).cast(ObservedConnection::class.java)
 
     override fun create(): Mono<Connection> = Mono.deferContextual { context ->
-        val borrowed = context.getOrEmpty<Borrowed>(Borrowed::class.java).orElseGet(::Borrowed)
+        val borrowed = context.getOrEmpty<Borrowed>(Borrowed::class.java).orElseGet { Borrowed() }
         pool.create().map { ObservedConnection(it, borrowed) }
     }
 
@@ -42,9 +48,10 @@ internal class ObservedDatabase(url: String) : ConnectionFactory, AutoCloseable 
 
     override fun close() = pool.dispose()
 
-    /** Counts the open connections of the subscriber that has this object in its context. */
-    class Borrowed {
-        val count = AtomicInteger()
+    /** The connections of the subscriber that has this object in its context. It reports each of their commands. */
+    class Borrowed(val report: (String) -> Unit = {}) {
+        val open: MutableSet<ObservedConnection> = ConcurrentHashMap.newKeySet()
+        val transactions = AtomicInteger()
     }
 
     enum class End { COMMIT, ROLLBACK }
@@ -60,20 +67,36 @@ internal class ObservedDatabase(url: String) : ConnectionFactory, AutoCloseable 
         @Volatile
         var afterCommit: () -> Unit = {}
 
+        @Volatile
+        private var transaction = NO_TRANSACTION
+
         init {
-            borrowed.count.incrementAndGet()
+            borrowed.open += this
         }
 
         fun whenEndSent(): Mono<Void> = endSent.asMono()
+
+        override fun beginTransaction(definition: TransactionDefinition): Mono<Void> = Mono.defer {
+            transaction = "transaction ${borrowed.transactions.incrementAndGet()}"
+            borrowed.report("BEGIN of $transaction")
+            Mono.from(actual.beginTransaction(definition))
+        }
+
+        override fun createStatement(sql: String): Statement {
+            borrowed.report("$sql in $transaction")
+            return actual.createStatement(sql)
+        }
 
         override fun commitTransaction() = send(End.COMMIT, Mono.from(actual.commitTransaction()))
             .doOnSuccess { afterCommit() }
 
         override fun rollbackTransaction() = send(End.ROLLBACK, Mono.from(actual.rollbackTransaction()))
 
-        override fun close() = Mono.from(actual.close()).doOnSuccess { borrowed.count.decrementAndGet() }
+        override fun close() = Mono.from(actual.close()).doOnSuccess { borrowed.open -= this }
 
         private fun send(kind: End, command: Mono<Void>): Mono<Void> = Mono.defer {
+            borrowed.report("$kind of $transaction")
+            transaction = NO_TRANSACTION
             end = kind
             endSent.tryEmitEmpty()
             command
@@ -82,5 +105,6 @@ internal class ObservedDatabase(url: String) : ConnectionFactory, AutoCloseable 
 
     companion object {
         const val MAX_SIZE = 200
+        private const val NO_TRANSACTION = "no transaction"
     }
 }

@@ -37,7 +37,7 @@ public record ConditionallyDecoratedFlow(Flow<?> original, Flow<?> decorated, Pr
                 Flux.defer(() ->
                         operator.apply(FlowFluxConverter.toFlux(() -> original, EmptyCoroutineContext.INSTANCE)));
         return new ConditionallyDecoratedFlow(original,
-                FlowFluxConverter.restoreNulls(FlowFluxConverter.toFlow(decorated)), condition,
+                FlowFluxConverter.restoreNulls(FlowFluxConverter.toFlowCancelledAtOnce(decorated)), condition,
                 EmptyCoroutineContext.INSTANCE);
     }
 

@@ -4,7 +4,10 @@ import java.util.Objects;
 import java.util.function.Function;
 import java.util.function.Supplier;
 
+import kotlin.Unit;
 import kotlin.coroutines.CoroutineContext;
+import kotlinx.coroutines.CompletableJob;
+import kotlinx.coroutines.Job;
 import kotlinx.coroutines.JobKt;
 import kotlinx.coroutines.channels.BufferOverflow;
 import kotlinx.coroutines.flow.Flow;
@@ -14,6 +17,7 @@ import kotlinx.coroutines.reactor.ReactorFlowKt;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import reactor.core.publisher.Flux;
+import reactor.core.publisher.Sinks;
 
 /**
  * Converts a Kotlin {@code Flow} to a {@code Flux} and back. Unlike Spring's adapter, this converter preserves null
@@ -43,6 +47,23 @@ public final class FlowFluxConverter {
     /** Leaves {@link #NULL_ELEMENT} in the flow, for {@link #restoreNulls} to replace. */
     public static Flow<Object> toFlow(Flux<Object> flux) {
         return FlowKt.buffer(ReactiveFlowKt.asFlow(flux), 0, BufferOverflow.SUSPEND);
+    }
+
+    /**
+     * Cancels the call on the thread that cancels the collector's job. The collector would do so only after its next
+     * dispatch, and its caller might go on, or commit, before a transaction knows of the cancel.
+     */
+    public static Flow<Object> toFlowCancelledAtOnce(Flux<Object> call) {
+        return (collector, next) -> toFlow(Flux.using(() -> JobKt.Job(next.getContext().get(Job.Key)), watch -> {
+            Sinks.Empty<Void> cancellation = Sinks.empty();
+            watch.invokeOnCompletion(cause -> {
+                if (cause != null) {
+                    cancellation.tryEmitEmpty();
+                }
+                return Unit.INSTANCE;
+            });
+            return call.takeUntilOther(cancellation.asMono());
+        }, CompletableJob::complete)).collect(collector, next);
     }
 
     public static Flow<@Nullable Object> restoreNulls(Flow<Object> masked) {

@@ -8,11 +8,9 @@ import kotlin.Unit;
 import kotlin.coroutines.AbstractCoroutineContextElement;
 import kotlin.coroutines.CoroutineContext;
 import kotlinx.coroutines.BuildersKt;
-import kotlinx.coroutines.CompletableJob;
 import kotlinx.coroutines.CoroutineScopeKt;
 import kotlinx.coroutines.CoroutineStart;
 import kotlinx.coroutines.Dispatchers;
-import kotlinx.coroutines.JobKt;
 import kotlinx.coroutines.NonCancellable;
 import kotlinx.coroutines.reactor.MonoKt;
 import org.jspecify.annotations.Nullable;
@@ -84,23 +82,6 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
                 CoroutineStart.UNDISPATCHED, (child, done) -> BuildersKt.<Unit>withContext(NonCancellable.INSTANCE,
                         (shielded, next) -> MonoKt.awaitSingleOrNull(end, next), done));
         return this;
-    }
-
-    /**
-     * Cancels the call on the thread that cancels the caller's job. A collector would do so only after its next
-     * dispatch, and a transaction might commit before it knows that it has cancelled finishing work.
-     */
-    public Flux<Object> cancelWithCallerJob(Flux<Object> call) {
-        return Flux.using(() -> JobKt.Job(JobKt.getJob(callerContext)), watch -> {
-            Sinks.Empty<Void> cancellation = Sinks.empty();
-            watch.invokeOnCompletion(cause -> {
-                if (cause != null) {
-                    cancellation.tryEmitEmpty();
-                }
-                return Unit.INSTANCE;
-            });
-            return call.takeUntilOther(cancellation.asMono());
-        }, CompletableJob::complete);
     }
 
     private void unlinkTrackerAndSignalEnd() {

@@ -46,7 +46,7 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
         Class<?> type = targetClass == null ? method.getDeclaringClass() : targetClass;
         LockedMethod locked = ((LockPlaceholderInterceptor) advice.get(lockIndex)).lockedMethodFor(method, type);
         advice.replaceAll(next -> next instanceof LockHoldingTransactionInterceptor transaction
-                ? transaction.withBlockingReport(locked::warnOfBlockingTransaction) : next);
+                ? transaction.forLockedMethod(locked::warnOfBlockingTransaction) : next);
         // The lock should enclose the transaction. But it never moves past other advice, because authorization or a
         // retry may rely on being outside the lock.
         if (lockIndex > 0 && advice.get(lockIndex - 1) instanceof LockHoldingTransactionInterceptor) {

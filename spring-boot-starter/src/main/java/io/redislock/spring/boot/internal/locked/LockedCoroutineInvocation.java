@@ -77,8 +77,8 @@ record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutin
                             createLockHoldingFlow(call, innermostInvocation)),
                     rest -> call.runInCallerContext(context ->
                             CoroutineInvocations.invokeFlowFunction(rest, context))));
-            return FlowFluxConverter.toFlow(call.cancelWithCallerJob(
-                            Flux.defer(() -> call.keepCallerJobActiveUntilEnded().runUnderLock(lockWrapper, work))))
+            return FlowFluxConverter.toFlowCancelledAtOnce(
+                            Flux.defer(() -> call.keepCallerJobActiveUntilEnded().runUnderLock(lockWrapper, work)))
                     .collect(collector, next);
         }, done));
     }

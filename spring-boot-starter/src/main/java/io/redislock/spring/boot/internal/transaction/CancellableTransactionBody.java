@@ -63,6 +63,10 @@ final class CancellableTransactionBody {
         return tracker.awaitBeforeCommit();
     }
 
+    WorkTracker tracker() {
+        return tracker;
+    }
+
     void cancel() {
         cancelled = true;
         cancellation.tryEmitEmpty();

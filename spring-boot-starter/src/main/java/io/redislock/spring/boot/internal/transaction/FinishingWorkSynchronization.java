@@ -5,6 +5,7 @@ import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.reactor.internal.work.WorkTracker;
 import java.util.List;
 import java.util.Set;
+import org.jspecify.annotations.Nullable;
 import org.springframework.core.Ordered;
 import org.springframework.transaction.reactive.TransactionContext;
 import org.springframework.transaction.reactive.TransactionSynchronization;
@@ -43,12 +44,22 @@ public final class FinishingWorkSynchronization implements TransactionSynchroniz
         work.setTransactionTrackers(enclosing.stream().map(callbacks -> findOrAdd(callbacks).tracker).toList());
     }
 
+    /** Returns whether finishing work runs in the transaction, but not in the part that {@code inner} tracks. */
+    static boolean hasWorkOutside(@Nullable Set<TransactionSynchronization> callbacks, WorkTracker inner) {
+        FinishingWorkSynchronization found = callbacks == null ? null : find(callbacks);
+        return found != null && found.tracker.hasFinishingWorkOutside(inner);
+    }
+
+    static @Nullable FinishingWorkSynchronization find(Set<TransactionSynchronization> callbacks) {
+        return (FinishingWorkSynchronization) TransactionState.readUnguarded(() ->
+                callbacks.stream().filter(FinishingWorkSynchronization.class::isInstance).findFirst()).orElse(null);
+    }
+
     private static FinishingWorkSynchronization findOrAdd(Set<TransactionSynchronization> callbacks) {
         synchronized (callbacks) { // parallel branches share the set
-            for (TransactionSynchronization callback : callbacks) {
-                if (callback instanceof FinishingWorkSynchronization found) {
-                    return found;
-                }
+            FinishingWorkSynchronization found = find(callbacks);
+            if (found != null) {
+                return found;
             }
             FinishingWorkSynchronization added = new FinishingWorkSynchronization();
             callbacks.add(added);

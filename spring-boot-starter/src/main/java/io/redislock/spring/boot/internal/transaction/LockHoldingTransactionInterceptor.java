@@ -22,13 +22,15 @@ import reactor.util.context.ContextView;
 /**
  * Puts the outer wrapper of {@link GuardedTransaction} around Spring's transaction interceptor, and the inner one
  * around the body. This class can be loaded without spring-tx.
+ *
+ * @param methodIsLocked whether the method has a lock of its own
  */
-public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runnable onBlockingTransaction)
-        implements MethodInterceptor {
+public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, boolean methodIsLocked,
+        Runnable onBlockingTransaction) implements MethodInterceptor {
 
     /** Returns a copy that runs the callback whenever a reactive method is called in a blocking transaction. */
-    public LockHoldingTransactionInterceptor withBlockingReport(Runnable report) {
-        return new LockHoldingTransactionInterceptor(delegate, report);
+    public LockHoldingTransactionInterceptor forLockedMethod(Runnable report) {
+        return new LockHoldingTransactionInterceptor(delegate, true, report);
     }
 
     @Override
@@ -80,7 +82,8 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, Runn
                 return transaction;
             }
             resultTypeUnderLock = type;
-            return GuardedTransaction.holdLockUntilTransactionEnds(transaction, method, scope);
+            return GuardedTransaction.holdLockUntilTransactionEnds(transaction, method, scope,
+                    methodIsLocked ? scope.whenCancelIgnored() : Mono.never());
         }
     }
 

@@ -46,6 +46,6 @@ public final class TransactionAdvisors {
         }
         Pointcut methods = advisor instanceof PointcutAdvisor some ? some.getPointcut() : Pointcut.TRUE;
         return new DefaultPointcutAdvisor(methods,
-                new LockHoldingTransactionInterceptor((MethodInterceptor) advisor.getAdvice(), () -> { }));
+                new LockHoldingTransactionInterceptor((MethodInterceptor) advisor.getAdvice(), false, () -> { }));
     }
 }

@@ -1,13 +1,10 @@
 package io.redislock.spring.boot.internal.transaction;
 
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import org.springframework.transaction.reactive.TransactionContext;
 import org.springframework.transaction.reactive.TransactionContextManager;
-import org.springframework.transaction.reactive.TransactionSynchronization;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
@@ -17,7 +14,8 @@ import reactor.util.context.ContextView;
  * <p>Spring suspends a transaction, as for {@code REQUIRES_NEW}, by changing the context that all calls share, and
  * restores it when the inner transaction has ended. But the caller may go on before that, as in the fallback of a
  * timeout, while the inner transaction waits for its work to stop. The caller's statements would then run on the inner
- * connection, and be rolled back with it. So Spring suspends only the copy.
+ * connection, and be rolled back with it. So Spring suspends only the copy. {@link TransactionLoan} hides the
+ * copy from the consumer of a stream.
  */
 final class TransactionContextFork {
 
@@ -26,23 +24,17 @@ final class TransactionContextFork {
 
     private final Context callerEntries;
     private final TransactionContext original;
-    private final Set<TransactionSynchronization> callbacks;
-    private final Map<Object, Object> resources;
+    private final TransactionState copied;
+    private final TransactionLoan loan;
     private final Context copyEntries = newSpringEntries();
     private final TransactionContext copy = copyEntries.get(TransactionContext.class);
 
-    private TransactionContextFork(Context callerEntries, TransactionContext original,
-            Set<TransactionSynchronization> callbacks) {
+    private TransactionContextFork(Context callerEntries, TransactionContext original) {
         this.callerEntries = callerEntries;
         this.original = original;
-        this.callbacks = callbacks;
-        this.resources = new HashMap<>(original.getResources());
-        copy.getResources().putAll(resources);
-        copy.setSynchronizations(callbacks);
-        copy.setActualTransactionActive(original.isActualTransactionActive());
-        copy.setCurrentTransactionName(original.getCurrentTransactionName());
-        copy.setCurrentTransactionReadOnly(original.isCurrentTransactionReadOnly());
-        copy.setCurrentTransactionIsolationLevel(original.getCurrentTransactionIsolationLevel());
+        this.copied = TransactionState.of(original);
+        this.loan = new TransactionLoan(copy, original);
+        copied.replace(TransactionState.EMPTY, copy);
     }
 
     /** Returns {@code null} if the caller has nothing that Spring could suspend. */
@@ -56,8 +48,8 @@ final class TransactionContextFork {
         }
         entries = TransactionContextManager.getOrCreateContext().apply(entries);
         TransactionContext original = entries.get(TransactionContext.class);
-        Set<TransactionSynchronization> callbacks = original.getSynchronizations();
-        return callbacks == null ? null : new TransactionContextFork(entries, original, callbacks);
+        TransactionLoan.reconcile(original);
+        return original.getSynchronizations() == null ? null : new TransactionContextFork(entries, original);
     }
 
     private static Context newSpringEntries() {
@@ -71,11 +63,12 @@ final class TransactionContextFork {
 
     /** A body that has joined its caller gets the original back, because the resources that it binds outlive it. */
     Context contextForBody(Context advice) {
-        if (copy.getSynchronizations() == callbacks) {
+        if (copy.getSynchronizations() == copied.callbacks()) {
             return advice.putAll(callerEntries.readOnly());
         }
         // A ReactiveResourceSynchronization suspends its resource in the context in which it was created.
-        resources.forEach((key, resource) -> {
+        TransactionLoan.reconcile(original);
+        copied.resources().forEach((key, resource) -> {
             if (!original.getResources().containsKey(key)) {
                 copy.getResources().remove(key, resource);
             }
@@ -83,8 +76,13 @@ final class TransactionContextFork {
         return advice;
     }
 
+    TransactionLoan loan() {
+        return loan;
+    }
+
     /** Spring resumes the caller's transaction in the copy, where a job with that context would find it forever. */
     void clearCopy() {
+        loan.end();
         copy.clear();
         copy.getResources().clear();
     }

@@ -3,7 +3,8 @@
  * {@link GuardedTransaction} first: it turns a cancel into a rollback that can be awaited. {@link TransactionAdvisors}
  * and {@link LockHoldingTransactionInterceptor} put it around Spring's transaction advice.
  * {@link LockInsideTransactionWarnings} warns of the opposite nesting, in which {@link FinishingWorkSynchronization}
- * still keeps the transaction atomic.
+ * still keeps the transaction atomic. {@link TransactionContextFork} keeps a cancelled nested call apart from its
+ * caller, and {@link TransactionLoan} lets the consumer of a stream share its transaction all the same.
  *
  * <p>The <i>body</i> is the transactional method itself, without the begin, commit or rollback around it. A cancelled
  * or failed body has <i>stopped</i> once {@code subscribe()} on its publisher has returned, and its coroutines and

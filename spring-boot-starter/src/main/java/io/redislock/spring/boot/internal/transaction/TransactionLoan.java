@@ -1,0 +1,312 @@
+package io.redislock.spring.boot.internal.transaction;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.reactor.internal.work.WorkTracker;
+import java.util.AbstractSet;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.Iterator;
+import java.util.LinkedHashSet;
+import java.util.Objects;
+import java.util.Set;
+import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
+import org.springframework.core.Ordered;
+import org.springframework.transaction.reactive.TransactionContext;
+import org.springframework.transaction.reactive.TransactionContextManager;
+import org.springframework.transaction.reactive.TransactionSynchronization;
+import org.springframework.transaction.reactive.TransactionSynchronizationManager;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
+
+/**
+ * Lends the transaction that a nested call has begun to the consumer of that call's stream.
+ *
+ * <p><b>The problem.</b> In plain Spring, all calls share one {@code TransactionContext}, so the consumer of a stream
+ * runs in the stream's transaction, and sees the rows that it has inserted. Under a lock, the stream runs on a copy
+ * ({@link TransactionContextFork}). It cannot do without one, because after a cancel the caller goes on in its own
+ * transaction while the stream is still stopping in another.
+ *
+ * <p><b>The design.</b> From the first element on, the caller's context (the <i>borrower</i>) shows the state of the
+ * copy (the <i>lender</i>). It gets its own state back when the stream is cancelled, or its transaction has ended. A
+ * {@code Mono} emits only after that, and so never lends. The two contexts share their callbacks, but Spring offers no
+ * way to share their resources. {@link #reconcile} therefore passes on each side's changes at every element, around
+ * every nested call, and before the transaction ends.
+ *
+ * <p><b>Several loans.</b> A stream that consumes another is both a borrower and a lender, so loans form a chain. A
+ * loan may also <i>cover</i> an earlier one to the same borrower, and either may end first.
+ */
+final class TransactionLoan {
+
+    /** The keys under which the resources of a context name the loan in which it has that role. */
+    enum Role { LENDER, BORROWER }
+
+    private final TransactionContext lender;
+    private final TransactionContext borrower;
+    /** The lender has other callbacks while a transaction that is nested in the stream has suspended these. */
+    private volatile Set<TransactionSynchronization> streamCallbacks = Set.of();
+    @GuardedBy("borrower")
+    private TransactionState borrowersOwn = TransactionState.EMPTY;
+    /** What the borrower was last given; {@code null} before the first element. */
+    @GuardedBy("borrower")
+    private @Nullable TransactionState lent;
+    @GuardedBy("borrower")
+    private @Nullable TransactionLoan covered;
+    @GuardedBy("borrower")
+    private boolean ended;
+
+    TransactionLoan(TransactionContext lender, TransactionContext borrower) {
+        this.lender = lender;
+        this.borrower = borrower;
+    }
+
+    /** Brings all contexts in the chain of this one up to date. */
+    static void reconcile(TransactionContext context) {
+        Deque<TransactionLoan> chain = new ArrayDeque<>(0);
+        for (var loan = find(context, Role.LENDER); loan != null; loan = find(loan.borrower, Role.LENDER)) {
+            chain.addFirst(loan);
+        }
+        for (var loan = find(context, Role.BORROWER); loan != null; loan = find(loan.lender, Role.BORROWER)) {
+            chain.addLast(loan);
+        }
+        chain.forEach(TransactionLoan::exchangeChanges);
+        chain.descendingIterator().forEachRemaining(TransactionLoan::exchangeChanges);
+    }
+
+    private static @Nullable TransactionLoan find(TransactionContext context, Role role) {
+        return (TransactionLoan) context.getResources().get(role);
+    }
+
+    /** Call this before the body runs, unless the call has joined its caller's transaction. */
+    void onBegun() {
+        streamCallbacks = Objects.requireNonNull(lender.getSynchronizations(), "begun");
+        lender.getResources().put(Role.LENDER, this);
+        watch(streamCallbacks);
+    }
+
+    void onElement() {
+        synchronized (borrower) {
+            if (lent == null && !ended) {
+                borrowersOwn = TransactionState.of(borrower);
+                covered = (TransactionLoan) borrower.getResources().put(Role.BORROWER, this);
+                lend(borrowersOwn);
+            }
+        }
+        reconcile(lender);
+    }
+
+    /**
+     * Finishing work of the consumer must end in the transaction in which it began, so the loan then goes on. What the
+     * caller writes meanwhile shares the stream's outcome, so the caller must not commit the rest.
+     */
+    void onCancel(WorkTracker streamBody) {
+        synchronized (borrower) {
+            Set<TransactionSynchronization> callers = borrowersOwn.callbacks();
+            if (!ended && lent != null && callers != null
+                    && (FinishingWorkSynchronization.hasWorkOutside(streamCallbacks, streamBody)
+                    || FinishingWorkSynchronization.hasWorkOutside(lent.callbacks(), streamBody))) {
+                callers.add(new CommitVeto(new IllegalStateException("This transaction cannot commit, because it has "
+                        + "cancelled a stream with a transaction of its own while the stream's consumer ran work with "
+                        + "finishOnCancel. Collect the stream before that work")));
+                return;
+            }
+        }
+        end();
+    }
+
+    void end() {
+        synchronized (borrower) {
+            ended = true;
+        }
+        returnEndedLoans(borrower);
+        reconcile(borrower);
+    }
+
+    private static void returnEndedLoans(TransactionContext context) {
+        TransactionLoan top = find(context, Role.BORROWER);
+        if (top != null && top.tryReturn()) {
+            returnEndedLoans(context);
+        }
+    }
+
+    private boolean tryReturn() {
+        synchronized (borrower) {
+            if (!ended || !isCurrent()) {
+                return false;
+            }
+            borrowersOwn.replace(TransactionState.of(borrower), borrower);
+            if (covered == null) {
+                borrower.getResources().remove(Role.BORROWER);
+            } else {
+                borrower.getResources().put(Role.BORROWER, covered);
+            }
+            return true;
+        }
+    }
+
+    /** The result is false while the loan is covered, or the consumer has suspended it in the borrower itself. */
+    @GuardedBy("borrower")
+    private boolean isCurrent() {
+        return lent != null && borrower.getSynchronizations() == lent.callbacks();
+    }
+
+    private void exchangeChanges() {
+        synchronized (borrower) {
+            TransactionState earlier = lent;
+            if (earlier != null && !ended && isCurrent()) {
+                TransactionState.of(borrower).replaceResources(earlier, lender);
+                lend(earlier);
+            }
+        }
+    }
+
+    /** The lender has no callbacks for a moment as it passes from one transaction to another. */
+    @GuardedBy("borrower")
+    private void lend(TransactionState earlier) {
+        TransactionState now = TransactionState.of(lender);
+        lent = now.withCallbacks(watch(Objects.requireNonNullElse(now.callbacks(), streamCallbacks)).borrowed);
+        lent.replace(earlier, borrower);
+    }
+
+    private Watcher watch(Set<TransactionSynchronization> callbacks) {
+        return TransactionState.readUnguarded(() -> callbacks.stream().filter(Watcher.class::isInstance)
+                .map(Watcher.class::cast).filter(watcher -> watcher.belongsTo(this)).findFirst()).orElseGet(() -> {
+                    Watcher added = new Watcher(callbacks);
+                    callbacks.add(added);
+                    return added;
+                });
+    }
+
+    /** The borrower's view of the lender's callbacks. */
+    private final class BorrowedCallbacks extends AbstractSet<TransactionSynchronization> {
+
+        private final Set<TransactionSynchronization> shared;
+
+        BorrowedCallbacks(Set<TransactionSynchronization> shared) {
+            this.shared = shared;
+        }
+
+        /**
+         * R2DBC adds a callback as it binds a connection to a database without a transaction. The stream may query that
+         * database before its next element, and with a second connection, Spring would fail at the next suspension. So
+         * the callback binds its connection in the lender too, which is all that its {@code resume()} does.
+         */
+        @Override
+        public boolean add(TransactionSynchronization callback) {
+            boolean added = shared.add(callback);
+            if (added && callback.getClass().getName().startsWith("org.springframework.r2dbc.")) {
+                callback.resume().onErrorComplete().contextWrite(Context.of(TransactionContext.class, lender))
+                        .subscribe();
+            }
+            return added;
+        }
+
+        @Override
+        public Iterator<TransactionSynchronization> iterator() {
+            return shared.iterator();
+        }
+
+        @Override
+        public int size() {
+            return shared.size();
+        }
+    }
+
+    /** Sees what Spring does with one lent transaction, through any context. */
+    private final class Watcher implements TransactionSynchronization, Ordered {
+
+        private final Set<TransactionSynchronization> callbacks;
+        private final Set<TransactionSynchronization> borrowed;
+
+        Watcher(Set<TransactionSynchronization> callbacks) {
+            this.callbacks = callbacks;
+            this.borrowed = new BorrowedCallbacks(callbacks);
+        }
+
+        boolean belongsTo(TransactionLoan loan) {
+            return loan == TransactionLoan.this;
+        }
+
+        /** The other callbacks expect to find their resources. */
+        @Override
+        public int getOrder() {
+            return HIGHEST_PRECEDENCE;
+        }
+
+        @Override
+        public Mono<Void> suspend() {
+            return Mono.fromRunnable(() -> reconcile(lender));
+        }
+
+        /** Spring has just made a new set, which the other context would not share. */
+        @Override
+        public Mono<Void> resume() {
+            return TransactionContextManager.currentContext().doOnNext(context -> {
+                if (context == lender) {
+                    lender.setSynchronizations(callbacks);
+                    reconcile(lender);
+                } else if (context == borrower) {
+                    borrower.setSynchronizations(borrowed);
+                    returnEndedLoans(borrower);
+                    ignoreLentCallbacksIfReturned();
+                }
+            }).then();
+        }
+
+        /** Spring goes on to register the callbacks that it resumes, even if their transaction has ended meanwhile. */
+        @SuppressWarnings("serial")
+        private void ignoreLentCallbacksIfReturned() {
+            Set<TransactionSynchronization> current = borrower.getSynchronizations();
+            if (current != null && current != borrowed) {
+                borrower.setSynchronizations(new LinkedHashSet<>(current) {
+                    @Override
+                    public boolean add(TransactionSynchronization callback) {
+                        return !callbacks.contains(callback) && super.add(callback);
+                    }
+                });
+            }
+        }
+
+        @Override
+        public Mono<Void> beforeCommit(boolean readOnly) {
+            return beforeEnd(callback -> callback.beforeCommit(readOnly));
+        }
+
+        @Override
+        public Mono<Void> beforeCompletion() {
+            return beforeEnd(TransactionSynchronization::beforeCompletion);
+        }
+
+        /**
+         * A caller may end its own transaction during the loan, as after its cancel outside any lock. Spring has then
+         * taken the lent callbacks for the caller's, so this one calls those.
+         */
+        private Mono<Void> beforeEnd(Function<TransactionSynchronization, Mono<Void>> phase) {
+            return TransactionContextManager.currentContext().flatMap(context -> {
+                if (context != borrower) {
+                    reconcile(lender);
+                    return Mono.empty();
+                }
+                Flux<Void> finishingWork = Flux.just(callbacks, callersCallbacks())
+                        .mapNotNull(FinishingWorkSynchronization::find).concatMap(phase);
+                return finishingWork.then(Mono.fromSupplier(() -> {
+                    end();
+                    return new TransactionSynchronizationManager(borrower).getSynchronizations();
+                })).flatMapIterable(Function.identity()).concatMap(phase).then();
+            });
+        }
+
+        private Set<TransactionSynchronization> callersCallbacks() {
+            synchronized (borrower) {
+                return Objects.requireNonNullElse(borrowersOwn.callbacks(), Set.of());
+            }
+        }
+
+        /** Spring releases the connection next, but a {@code Flow} signals its end only after its buffered elements. */
+        @Override
+        public Mono<Void> afterCompletion(int status) {
+            return callbacks == streamCallbacks ? Mono.fromRunnable(TransactionLoan.this::end) : Mono.empty();
+        }
+    }
+}
