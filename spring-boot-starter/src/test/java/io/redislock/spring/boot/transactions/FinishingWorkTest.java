@@ -63,12 +63,14 @@ class FinishingWorkTest extends DeadlineFixture {
     @ParameterizedTest
     @EnumSource
     void commitWaitsForCancelledWork(Owner owner) {
+        capturedDelay = Duration.ofSeconds(1);
         run(() -> {
             CompletableFuture<Void> call = startAndTimeOut(owner, finishing(work), Mono.empty());
             steps.resume("work");
 
             assertThat(call).succeedsWithin(PATIENCE);
             assertThat(history()).isEqualTo("begin work commit");
+            assertThat(deadlines).as("limits on the wait for a cancel").isEmpty();
         });
     }
 
@@ -93,6 +95,8 @@ class FinishingWorkTest extends DeadlineFixture {
             CompletableFuture<Void> call = startAndTimeOut(Owner.OUTSIDE_ANY_LOCK, inner.then(Mono.never()), soldOut());
 
             arrival.tryEmitEmpty();
+            deadlines.forEach(Runnable::run);
+            assertNoRollbackYet();
             steps.resume("work");
 
             assertThat(call).failsWithin(PATIENCE);
@@ -189,6 +193,7 @@ class FinishingWorkTest extends DeadlineFixture {
     @ParameterizedTest
     @EnumSource
     void commitIgnoresAJobThatIsNotAwaited(Owner owner) {
+        capturedDelay = Duration.ofSeconds(1);
         run(() -> {
             startAndTimeOut(owner, startedWithoutAwaiting(finishing(work)).then(Mono.never()), Mono.empty());
 
@@ -296,12 +301,90 @@ class FinishingWorkTest extends DeadlineFixture {
 
     @Test
     void workThatRollsItsCallerBackDoesNotWaitForItself() {
+        capturedDelay = Duration.ofSeconds(1);
         run(() -> {
             TransactionalOperator.create(steps).execute(status -> finishing(steps.rollback(status))
                     .then(Mono.never())).subscribe();
 
             awaitHistory("begin rollback");
         });
+    }
+
+    @Test
+    void cancelledWorkThatCommitsItsCallerDoesNotWaitForItself() {
+        run(() -> {
+            TransactionalOperator.create(steps).execute(status -> finishing(work.then(steps.commit(status)))
+                    .takeUntilOther(timeout.asMono()).then(Mono.never())).subscribe();
+            steps.awaitStart("work");
+            timeout.tryEmitEmpty();
+            steps.resume("work");
+
+            awaitHistory("begin work commit");
+        });
+    }
+
+    @Test
+    void rollbackWaitsForWorkThatBeginsDuringItsWait() {
+        capturedDelay = Duration.ofSeconds(1);
+        run(() -> {
+            Sinks.Empty<Void> second = Sinks.empty();
+            steps.pause("later");
+            Mono<Void> job = Mono.when(finishing(work),
+                    second.asMono().then(locks.withLock("other", options(), lock -> steps.step("later"))));
+            startAndTimeOut(Owner.OUTSIDE_ANY_LOCK, startedWithoutAwaiting(job).then(Mono.never()), soldOut());
+            second.tryEmitEmpty();
+            steps.awaitStart("later");
+            steps.resume("work");
+            assertNoRollbackYet();
+            steps.resume("later");
+
+            awaitHistory("begin work later rollback");
+        });
+    }
+
+    @Test
+    void waitForCancelledWorkDoesNotCountAsAnOverdueRollback() {
+        run(() -> {
+            cancelDuring("work", accounts.lockedTransaction(finishing(work)));
+            deadlines.forEach(Runnable::run);
+            assertNoRollbackYet();
+            steps.pause("rollback");
+            steps.resume("work");
+            steps.awaitStart("rollback");
+
+            assertThat(Await.within(Duration.ofMillis(150), () -> locks.query(KEY).block(PATIENCE) == null)).isFalse();
+            steps.resume("rollback");
+        });
+    }
+
+    @Test
+    void rollbackWaitsForTheRollbackOfACallThatItHasCancelled() {
+        run(() -> {
+            steps.pause("rollback");
+            startAndTimeOut(Owner.UNDER_A_LOCK, accounts.requiresNew(work), soldOut());
+            steps.awaitStart("rollback");
+            assertNoRollbackYet();
+            steps.resume("rollback");
+
+            Await.until("both have ended", () -> steps.open() == 0);
+        });
+    }
+
+    @Test
+    void cancelledTransactionWaitsForANestedOneThatTheCancelHasNotReached() {
+        run(() -> {
+            cancelDuring("work",
+                    accounts.lockedTransaction(startedWithoutAwaiting(accounts.requiresNew(work)).then(Mono.never())));
+            assertNoRollbackYet();
+            steps.resume("work");
+
+            Await.until("both have ended", () -> steps.open() == 0);
+            assertThat(history()).isEqualTo("begin begin2 work commit rollback");
+        });
+    }
+
+    private void assertNoRollbackYet() {
+        assertThat(Await.within(Duration.ofMillis(150), () -> history().contains("rollback"))).isFalse();
     }
 
     private void run(Runnable test) {

@@ -6,8 +6,10 @@ import io.redislock.testsupport.RedisServer
 import java.util.UUID
 import java.util.concurrent.CompletableFuture
 import java.util.concurrent.CopyOnWriteArrayList
+import kotlinx.coroutines.cancel
 import kotlinx.coroutines.flow.collect
 import kotlinx.coroutines.flow.flow
+import kotlinx.coroutines.flow.onCompletion
 import kotlinx.coroutines.reactive.asFlow
 import kotlinx.coroutines.reactor.asFlux
 import kotlinx.coroutines.reactor.awaitSingleOrNull
@@ -28,6 +30,7 @@ import org.springframework.transaction.support.DefaultTransactionDefinition
 import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
 import reactor.core.publisher.Sinks
+import reactor.core.scheduler.Schedulers
 
 /**
  * A nested stream with a transaction of its own, in the cases that [SameAsSpringTest] cannot have: after a cancel, or
@@ -51,6 +54,7 @@ internal class StreamTransactionTest {
     private val endless = write(1).thenMany(Flux.just(1)).concatWith(Mono.never())
     private lateinit var plain: CallTreeMethods
     private lateinit var required: CallTreeMethods
+    private lateinit var notSupported: CallTreeMethods
     private lateinit var requiresNew: CallTreeMethods
 
     @AfterEach
@@ -63,11 +67,9 @@ internal class StreamTransactionTest {
         val stopped = when (stop) {
             Stop.TAKE -> consumed.take(1)
             Stop.CAUGHT_FAILURE -> consumed.map<Int> { throw CallTreeRun.PlannedFailure() }.onErrorComplete()
-            Stop.TIMEOUT -> consumed.doOnNext { gate.tryEmitEmpty() }.timeoutTo(Flux.empty())
+            Stop.TIMEOUT -> consumed.concatMap { open(timeout).then(Mono.never<Int>()) }.timeoutTo(Flux.empty())
         }
         val call = start(caller, stopped.then(write(3)))
-        gate.asMono().takeIf { stop == Stop.TIMEOUT }?.block(Await.PATIENCE)
-        timeout.tryEmitEmpty()
 
         assertThat(call).succeedsWithin(Await.PATIENCE)
         assertCommitted(3)
@@ -107,6 +109,54 @@ internal class StreamTransactionTest {
         assertThat(call).failsWithin(Await.PATIENCE).withThrowableThat().withMessageContaining("Collect the stream")
         assertCommitted()
         assertThat(transactionOf(3)).isEqualTo(transactionOf(2))
+    }
+
+    @Test
+    fun failureThatSplitsFinishingWorkOfTheConsumerFailsTheCommit() = inApplication {
+        val work = write(2).then(open(timeout)).then(gate.asMono()).then(write(3)).thenReturn(0)
+        val rows = requiresNew.flux(Flux.just(1).concatWith(timeout.asMono().then(fail())))
+        val consumed = rows.concatMap { plain.finishingMono("work", work) }.onErrorComplete()
+
+        assertThat(start(Caller.UNDER_A_LOCK, consumed.then(open(gate)))).failsWithin(Await.PATIENCE)
+            .withThrowableThat().withMessageContaining("Collect the stream")
+        assertCommitted()
+    }
+
+    @Test
+    fun cancelledCollectorDoesNotSeeItsFlowComplete() = inApplication {
+        val rows = required.flow(flow { (1..5).forEach { emit(it) } })
+        val collector = mono {
+            try {
+                rows.collect { if (it == 2) cancel() }
+                history += "completed"
+            } finally {
+                gate.tryEmitEmpty()
+            }
+        }
+
+        plain.lockedMono("caller", collector.thenReturn(0)).onErrorComplete().subscribe()
+
+        gate.asMono().block(Await.PATIENCE)
+        assertThat(history).doesNotContain("completed")
+    }
+
+    @Test
+    fun joinedCallOnAnotherThreadMayRaceWithTheEndOfTheStream() = inApplication {
+        val consumed = requiresNew.flux(Flux.range(1, 20)).publishOn(Schedulers.parallel())
+            .concatMap { required.mono(Mono.just(it)) }
+
+        repeat(200) { assertThat(start(Caller.UNDER_A_LOCK, consumed.then())).succeedsWithin(Await.PATIENCE) }
+        assertCommitted()
+    }
+
+    @Test
+    fun streamSharesTheConnectionThatItsConsumerHasOpened() = inApplication {
+        val rest = gate.asMono().then(write(2)).then(operator.transactional(write(3)))
+        val rows = notSupported.flux(Flux.just(1).concatWith(rest.then(Mono.empty())))
+        val consumed = rows.concatMap { write(1).then(open(gate)) }
+
+        assertThat(start(Caller.UNDER_A_LOCK, consumed.then())).succeedsWithin(Await.PATIENCE)
+        assertCommitted(1, 2, 3)
     }
 
     @Test
@@ -181,7 +231,7 @@ internal class StreamTransactionTest {
 
     @ParameterizedTest
     @EnumSource(names = ["REQUIRED", "REQUIRES_NEW"])
-    fun flowThatLagsBehindTheCommitIsConsumedInTheCallersTransaction(enclosing: Demarcation) = inApplication {
+    fun flowThatLagsBehindItsCommitIsConsumedInTheEnclosingTransaction(enclosing: Demarcation) = inApplication {
         val consuming = Sinks.empty<Void>()
         val rows = requiresNew.flow(
             flow {
@@ -190,14 +240,20 @@ internal class StreamTransactionTest {
                 (2..9).forEach { emit(it) }
             },
         )
-        val passedOn = if (enclosing == Demarcation.REQUIRED) rows else requiresNew.flow(rows)
+        val consumed = Sinks.empty<Void>()
+        val joins = enclosing == Demarcation.REQUIRED
+        val lingering = rows.onCompletion { consumed.asMono().awaitSingleOrNull() }
+        val passedOn = if (joins) rows else requiresNew.flow(lingering)
         val consumer = mono {
-            passedOn.collect { open(consuming).then(gate.asMono()).then(write(it)).awaitSingleOrNull() }
+            passedOn.collect {
+                open(consuming).then(gate.asMono()).then(write(it)).awaitSingleOrNull()
+                if (it == 9) consumed.tryEmitEmpty()
+            }
         }
 
         assertThat(start(Caller.UNDER_A_LOCK, consumer.then())).succeedsWithin(Await.PATIENCE)
         assertCommitted(1, 2, 3, 4, 5, 6, 7, 8, 9)
-        assertThat((1..9).map(::transactionOf)).doesNotContain(null)
+        assertThat((1..9).map(::transactionOf)).containsOnly(if (joins) 1 else 2)
     }
 
     @Test
@@ -218,7 +274,8 @@ internal class StreamTransactionTest {
     private fun inApplication(test: () -> Unit) {
         Contexts.on(RedisServer.shared()).withPropertyValues("redislock.key-prefix=${UUID.randomUUID()}:")
             .withUserConfiguration(TransactionFixture.DefaultOrder::class.java)
-            .withBean(R2dbcTransactionManager::class.java, database)
+            .withBean("first", R2dbcTransactionManager::class.java, database)
+            .withBean(TransactionKind.NotSupported::class.java)
             .withBean(CallTreeMethods.WithoutTransaction::class.java)
             .withBean(CallTreeMethods.Required::class.java)
             .withBean(CallTreeMethods.RequiresNew::class.java)
@@ -227,6 +284,7 @@ internal class StreamTransactionTest {
                 plain = bean("WithoutTransaction")
                 required = bean("Required")
                 requiresNew = bean("RequiresNew")
+                notSupported = beans.getBean("transactionKind.NotSupported") as CallTreeMethods
                 test()
             }
     }

@@ -17,6 +17,7 @@ import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.ValueSource
+import org.springframework.transaction.annotation.Propagation
 import org.springframework.transaction.annotation.Transactional
 import reactor.core.publisher.Mono
 import reactor.core.publisher.Sinks
@@ -48,7 +49,7 @@ internal class TransactionCoroutinesTest : TransactionFixture() {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = ["suspend", "called", "joined", "flow", "called flow"])
+    @ValueSource(strings = ["suspend", "called", "joined", "savepoint", "flow", "called flow"])
     fun rollbackWaitsForTheCoroutine(kind: String) {
         runner().withBean(Ledger::class.java).run { context ->
             val ledger = context.getBean(Ledger::class.java)
@@ -64,7 +65,8 @@ internal class TransactionCoroutinesTest : TransactionFixture() {
 
             assertThat(Await.within(Duration.ofMillis(150)) { "rollback" in steps.history() }).isFalse()
             steps.resume("credit")
-            assertThat(steps.historyAtRelease()).isEqualTo("begin credit rollback release")
+            val ending = if (kind == "savepoint") "begin2 credit rollback rollback2" else "credit rollback"
+            assertThat(steps.historyAtRelease()).isEqualTo("begin $ending release")
         }
     }
 
@@ -104,6 +106,7 @@ internal class TransactionCoroutinesTest : TransactionFixture() {
                 "suspend" -> ledger.lockedTransaction(work)
                 "called" -> ledger.locked { ledger.transaction(work) }
                 "joined" -> ledger.lockedTransaction { ledger.transaction(work) }
+                "savepoint" -> ledger.lockedTransaction { ledger.savepoint(work) }
                 "called flow" -> ledger.locked { ledger.transactionFlow(work).toList() }
                 else -> ledger.lockedFlow(work).toList()
             }
@@ -115,6 +118,9 @@ internal class TransactionCoroutinesTest : TransactionFixture() {
 
         @Transactional
         open suspend fun transaction(work: suspend () -> Unit) = work()
+
+        @Transactional(propagation = Propagation.NESTED)
+        open suspend fun savepoint(work: suspend () -> Unit) = work()
 
         @Locked("'account'")
         @Transactional

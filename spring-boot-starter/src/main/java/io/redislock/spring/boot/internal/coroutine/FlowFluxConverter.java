@@ -17,6 +17,7 @@ import kotlinx.coroutines.reactor.ReactorFlowKt;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 /**
@@ -62,7 +63,8 @@ public final class FlowFluxConverter {
                 }
                 return Unit.INSTANCE;
             });
-            return call.takeUntilOther(cancellation.asMono());
+            return call.takeUntilOther(cancellation.asMono()).concatWith(Mono.defer(() ->
+                    watch.isCancelled() ? Mono.error(watch.getCancellationException()) : Mono.empty()));
         }, CompletableJob::complete)).collect(collector, next);
     }
 

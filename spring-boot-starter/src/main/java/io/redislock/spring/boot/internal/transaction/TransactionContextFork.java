@@ -2,9 +2,11 @@ package io.redislock.spring.boot.internal.transaction;
 
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import org.springframework.transaction.reactive.TransactionContext;
 import org.springframework.transaction.reactive.TransactionContextManager;
+import org.springframework.transaction.reactive.TransactionSynchronization;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
@@ -32,7 +34,7 @@ final class TransactionContextFork {
     private TransactionContextFork(Context callerEntries, TransactionContext original) {
         this.callerEntries = callerEntries;
         this.original = original;
-        this.copied = TransactionState.of(original);
+        this.copied = TransactionLoan.stateOfBorrower(original);
         this.loan = new TransactionLoan(copy, original);
         copied.replace(TransactionState.EMPTY, copy);
     }
@@ -74,6 +76,11 @@ final class TransactionContextFork {
             }
         });
         return advice;
+    }
+
+    /** Returns those that were copied. The caller's may have changed since, as a loan began or ended. */
+    @Nullable Set<TransactionSynchronization> callbacks() {
+        return copied.callbacks();
     }
 
     TransactionLoan loan() {

@@ -46,6 +46,7 @@ final class TransactionLoan {
     private final TransactionContext borrower;
     /** The lender has other callbacks while a transaction that is nested in the stream has suspended these. */
     private volatile Set<TransactionSynchronization> streamCallbacks = Set.of();
+    private volatile @Nullable WorkTracker streamBody;
     @GuardedBy("borrower")
     private TransactionState borrowersOwn = TransactionState.EMPTY;
     /** What the borrower was last given; {@code null} before the first element. */
@@ -74,12 +75,20 @@ final class TransactionLoan {
         chain.descendingIterator().forEachRemaining(TransactionLoan::exchangeChanges);
     }
 
+    /** A consumer on another thread must not see half of a loan's beginning or end. */
+    static TransactionState stateOfBorrower(TransactionContext context) {
+        synchronized (context) {
+            return TransactionState.of(context);
+        }
+    }
+
     private static @Nullable TransactionLoan find(TransactionContext context, Role role) {
         return (TransactionLoan) context.getResources().get(role);
     }
 
     /** Call this before the body runs, unless the call has joined its caller's transaction. */
-    void onBegun() {
+    void onBegun(WorkTracker body) {
+        streamBody = body;
         streamCallbacks = Objects.requireNonNull(lender.getSynchronizations(), "begun");
         lender.getResources().put(Role.LENDER, this);
         watch(streamCallbacks);
@@ -96,23 +105,31 @@ final class TransactionLoan {
         reconcile(lender);
     }
 
+    /** Finishing work of the consumer must end in the transaction in which it began, so the loan then goes on. */
+    void onCancel() {
+        if (!vetoCallersCommitIfConsumerIsFinishing()) {
+            end();
+        }
+    }
+
     /**
-     * Finishing work of the consumer must end in the transaction in which it began, so the loan then goes on. What the
-     * caller writes meanwhile shares the stream's outcome, so the caller must not commit the rest.
+     * The stream's rollback undoes what the caller writes during the loan, and a part of work that outlasts the loan.
+     * The caller must not commit the rest.
      */
-    void onCancel(WorkTracker streamBody) {
+    private boolean vetoCallersCommitIfConsumerIsFinishing() {
         synchronized (borrower) {
             Set<TransactionSynchronization> callers = borrowersOwn.callbacks();
-            if (!ended && lent != null && callers != null
-                    && (FinishingWorkSynchronization.hasWorkOutside(streamCallbacks, streamBody)
-                    || FinishingWorkSynchronization.hasWorkOutside(lent.callbacks(), streamBody))) {
-                callers.add(new CommitVeto(new IllegalStateException("This transaction cannot commit, because it has "
-                        + "cancelled a stream with a transaction of its own while the stream's consumer ran work with "
-                        + "finishOnCancel. Collect the stream before that work")));
-                return;
+            WorkTracker body = streamBody;
+            if (ended || lent == null || callers == null || body == null
+                    || !(FinishingWorkSynchronization.hasWorkOutside(streamCallbacks, body)
+                    || FinishingWorkSynchronization.hasWorkOutside(lent.callbacks(), body))) {
+                return false;
             }
+            callers.add(new CommitVeto(new IllegalStateException("This transaction cannot commit, because a stream "
+                    + "with a transaction of its own was cancelled or has failed while the stream's consumer ran work "
+                    + "with finishOnCancel. Collect the stream before that work")));
+            return true;
         }
-        end();
     }
 
     void end() {
@@ -124,9 +141,11 @@ final class TransactionLoan {
     }
 
     private static void returnEndedLoans(TransactionContext context) {
-        TransactionLoan top = find(context, Role.BORROWER);
-        if (top != null && top.tryReturn()) {
-            returnEndedLoans(context);
+        synchronized (context) {
+            TransactionLoan top = find(context, Role.BORROWER);
+            while (top != null && top.tryReturn()) {
+                top = find(context, Role.BORROWER);
+            }
         }
     }
 
@@ -306,7 +325,12 @@ final class TransactionLoan {
         /** Spring releases the connection next, but a {@code Flow} signals its end only after its buffered elements. */
         @Override
         public Mono<Void> afterCompletion(int status) {
-            return callbacks == streamCallbacks ? Mono.fromRunnable(TransactionLoan.this::end) : Mono.empty();
+            return callbacks != streamCallbacks ? Mono.empty() : Mono.fromRunnable(() -> {
+                if (status != STATUS_COMMITTED) {
+                    vetoCallersCommitIfConsumerIsFinishing();
+                }
+                end();
+            });
         }
     }
 }
