@@ -136,6 +136,40 @@ class KindsUseTest {
         second.dispose();
     }
 
+    @Test
+    void disposedLeaderFinishesItsBatchAndHandsOverWhileOtherWorkDrains() {
+        ReactiveRedisLocks closing = ReactiveRedisLocks.builder(client)
+                .defaults(locks.defaults())
+                .drainTimeout(Await.PATIENCE.multipliedBy(2))
+                .build();
+        List<String> sent = new CopyOnWriteArrayList<>();
+        Mono<String> batch = closing.withLock("outbox", closing.defaults().reentrant().finishOnCancel(),
+                lock -> fetch().doOnNext(sent::add));
+        Disposable candidacy = closing.whileLeader("outbox", term -> Flux.interval(Duration.ofMillis(1))
+                .onBackpressureDrop()
+                .concatMap(tick -> batch)).subscribe();
+        Sinks.One<String> receipt = Sinks.one();
+        var payment = closing.withLock("order:7", lock -> receipt.asMono()).toFuture();
+        Await.until("a batch and the payment run", () -> started.get() == 1 && receipt.currentSubscriberCount() == 1);
+        Disposable successor = campaign();
+        awaitWaiter();
+
+        candidacy.dispose();
+        var closed = closing.close().toFuture();
+        assertThat(locks.query("outbox").block(Await.PATIENCE)).isNotNull();
+        assertThat(terms).isEmpty();
+
+        finish.tryEmitEmpty();
+        Await.until("the successor leads", () -> terms.size() == 1);
+        assertThat(sent).hasSize(1);
+        assertThat(closed).isNotDone();
+
+        receipt.tryEmitValue("paid");
+        assertThat(payment).succeedsWithin(Await.PATIENCE).isEqualTo("paid");
+        assertThat(closed).succeedsWithin(Await.PATIENCE);
+        successor.dispose();
+    }
+
     private Disposable campaign() {
         // snippet: leader
         Disposable candidacy = locks.whileLeader("outbox", term -> relayMessages(term)).subscribe();

@@ -2,17 +2,16 @@ package io.redislock.spring.boot.recipes
 
 import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.reactor.whileLeaderAndAwait
-import jakarta.annotation.PreDestroy
+import io.redislock.reactor.withLockAndAwait
 import kotlin.time.Duration.Companion.seconds
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.Dispatchers
-import kotlinx.coroutines.cancel
+import kotlinx.coroutines.Job
 import kotlinx.coroutines.delay
 import kotlinx.coroutines.ensureActive
 import kotlinx.coroutines.launch
 import org.slf4j.LoggerFactory
-import org.springframework.boot.ApplicationArguments
-import org.springframework.boot.ApplicationRunner
+import org.springframework.context.SmartLifecycle
 import org.springframework.stereotype.Component
 
 fun interface Outbox {
@@ -21,16 +20,18 @@ fun interface Outbox {
 
 // snippet: kotlin-leader
 @Component
-class OutboxRelay(private val locks: ReactiveRedisLocks, private val outbox: Outbox) : ApplicationRunner {
+class OutboxRelay(private val locks: ReactiveRedisLocks, private val outbox: Outbox) : SmartLifecycle {
     private val log = LoggerFactory.getLogger(javaClass)
-    private val scope = CoroutineScope(Dispatchers.Default)
+    private val leader = locks.defaults().name("leader")
 
-    override fun run(args: ApplicationArguments) {
-        scope.launch {
-            locks.whileLeaderAndAwait("outbox", locks.defaults().name("leader")) {
+    @Volatile private var candidacy: Job? = null
+
+    override fun start() {
+        candidacy = CoroutineScope(Dispatchers.Default).launch {
+            locks.whileLeaderAndAwait("outbox", leader) {
                 while (true) {
                     try {
-                        outbox.sendBatch()
+                        locks.withLockAndAwait("outbox", leader.reentrant().finishOnCancel()) { outbox.sendBatch() }
                     } catch (e: Exception) {
                         ensureActive() // throws if the term has ended
                         log.error("Batch failed", e)
@@ -41,7 +42,10 @@ class OutboxRelay(private val locks: ReactiveRedisLocks, private val outbox: Out
         }
     }
 
-    @PreDestroy
-    fun stop() = scope.cancel()
+    override fun stop() {
+        candidacy?.cancel()
+    }
+
+    override fun isRunning() = candidacy?.isActive == true
 }
 // end

@@ -8,6 +8,7 @@ import kotlin.time.Duration.Companion.milliseconds
 import kotlinx.coroutines.awaitCancellation
 import kotlinx.coroutines.withTimeout
 import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.AfterEach
 import org.junit.jupiter.api.Test
 import org.springframework.boot.Banner
 import org.springframework.boot.WebApplicationType
@@ -19,15 +20,16 @@ import org.springframework.context.ConfigurableApplicationContext
 internal class OutboxRelayTest {
     private val locks = InMemoryLocks()
     private val batches = AtomicInteger()
-    private val endlessBatch = Outbox {
-        batches.incrementAndGet()
-        awaitCancellation()
+
+    @AfterEach
+    fun close() {
+        locks.close().block(Await.PATIENCE)
     }
 
     @Test
     fun leadsFromStartupUntilShutdown() {
-        start(endlessBatch).use {
-            Await.until("a batch runs") { batches.get() == 1 }
+        start { batches.incrementAndGet() }.use {
+            Await.until("a batch runs") { batches.get() >= 1 }
             assertThat(locks.query("outbox").block()).isNotNull()
         }
 
@@ -48,6 +50,11 @@ internal class OutboxRelayTest {
 
     @Test
     fun leadsAgainAfterALoss() {
+        val endlessBatch = Outbox {
+            batches.incrementAndGet()
+            awaitCancellation()
+        }
+
         start(endlessBatch).use {
             Await.until("a batch runs") { batches.get() == 1 }
 
