@@ -28,10 +28,12 @@ import reactor.core.publisher.Mono;
  * them.
  *
  * <p><b>Order.</b> A waiting deletion could later remove a newly acquired lock. So an attempt first sends any deletion
- * that waits for its key, even beyond the limit. That cannot flood Redis, because attempts are limited too.
+ * that waits for its key, even beyond the limit. That cannot flood Redis, because attempts are limited too. The
+ * deletion can still hit a new load that runs in another process, or that begins just as the deletion is sent.
  *
  * <p><b>No retries.</b> A deletion is neither retried nor replayed, because a repeat could delete the next holder's
- * lock.
+ * lock. Lettuce can still send it again after a reconnect, which may cost one extra load. A deletion ignores the
+ * configured command timeout, and never waits for a replica.
  */
 final class CacheEvictionLoadLockDeleter {
 

@@ -32,7 +32,21 @@ import reactor.core.publisher.Mono;
  * key: the replica may never have received that lock, and may still have older ones.
  *
  * <p>A release is never repeated if the application knows its owner value ({@link OwnedKey#valueKnown}). The
- * application may reuse that value for a new lock, which the repeat would delete.
+ * application may reuse that value for a new lock, which the repeat would delete. Single-flight caches do not read
+ * the value, so their releases are replayed.
+ *
+ * <p>A replay never reports a lock as lost. If a release has left its key to expire, as for {@code holdAtLeast},
+ * {@code holdAfter} or a revocation, the repeat restores that expiry time.
+ *
+ * <p>A key also stays busy until it expires in these cases:
+ * <ul>
+ *   <li>{@link RecentReleasesForReplay} has dropped the release because of its age or for lack of room.
+ *   <li>The holder has shut down, or runs an older version of this library.
+ *   <li>The holder has not noticed the failover. Without Sentinel, an idle process whose connection stays open may
+ *       notice only at its next command to that server.
+ *   <li>The server's rate limit leaves no room for the pass.
+ *   <li>The old primary was demoted by hand and cannot reach the new one. Its clients can then still see the lock.
+ * </ul>
  */
 final class FailoverReleaseReplay {
 

@@ -29,6 +29,10 @@ import org.jspecify.annotations.Nullable;
  * previous one, but by one second at most. A failover is one long pause, so on a real clock the list would forget the
  * releases just when they are needed.
  *
+ * <p>Once a pass has checked a release, the release is kept for at most 15 more seconds of real time, so a second
+ * failover after that does not replay it. A check does not start that time if the server rejects writes, because it has
+ * been demoted or has fewer replicas than {@code min-replicas-to-write}.
+ *
  * <p>This object's monitor also guards the mutable fields of its entries.
  */
 final class RecentReleasesForReplay {
@@ -39,6 +43,7 @@ final class RecentReleasesForReplay {
      */
     private static final long RETENTION_NANOS = Duration.ofSeconds(15).toNanos();
     private static final long MAX_COUNTED_SILENCE_NANOS = Duration.ofSeconds(1).toNanos();
+    /** This holds about 16,000 releases with keys of 30 characters. */
     private static final int MAX_BYTES = 4 << 20;
     /** This limit is higher so that new releases do not push out the due ones. */
     private static final int MAX_BYTES_WHILE_DUE = 8 << 20;

@@ -6,7 +6,8 @@ import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 
 /**
- * Limits how fast a {@link FailoverReleaseReplay} reads keys, which it does after every reconnect.
+ * Limits how fast a {@link FailoverReleaseReplay} reads keys, which it does after every reconnect. The normal pace is
+ * up to 1,600 keys a second, so a pass takes several seconds in a process that releases thousands of keys a second.
  *
  * <p>On a server with a low rate limit, the normal pace would leave no quota for the application. Rate limit errors
  * have no standard text, so this class infers the limit from when unrecognized errors occur. A server that is still
@@ -17,6 +18,10 @@ import java.time.Duration;
  *   <li>It considers the limit confirmed after a second cut-off, or if the application's releases are rejected too.
  *   <li>It then allows one key a second, until 15 seconds pass without a cut-off.
  * </ol>
+ *
+ * <p>The pace drops only once the server rejects commands, so near a rate limit, a reconnect fails calls for about a
+ * second. Each failed call is followed by a release, which counts against the limit too. Calls can therefore keep
+ * failing for several seconds, unless the usual load is below half of the limit.
  */
 final class ReleaseReplayPacer {
 

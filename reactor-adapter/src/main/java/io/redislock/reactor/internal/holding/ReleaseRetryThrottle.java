@@ -13,6 +13,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Slows down the retries of releases that a server has rejected, so that they do not use up its request quota.
+ * Renewals and a holder's first attempt to release are never delayed.
  *
  * <p>Quota errors have no standard text, so the engine does not recognize them. The outcome of an attempt that gets one
  * is therefore unknown, and a cleanup release follows in case it has set the key. The server may reject that too, so
@@ -31,6 +32,9 @@ import org.jspecify.annotations.Nullable;
  * <p>A busy application can add releases faster than that. So a queue sends one extra retry for every two holders'
  * releases that its server accepts without queueing. These retries cannot flood the server: a low quota allows few
  * acquisitions, and hence few releases.
+ *
+ * <p>After a large burst, releases can still be queued at shutdown. Closing sends them as fast as the server allows,
+ * for up to {@code closeTimeout}.
  */
 final class ReleaseRetryThrottle {
 
