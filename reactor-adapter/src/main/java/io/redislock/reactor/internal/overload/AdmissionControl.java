@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
  *     which is so high that memory can run out first.
  * </ul>
  *
- * <p>In the last two cases, three small reserves still admit some calls:
+ * <p>In the last two cases, three small reserves still admit some calls, a few thousand at most:
  * <ul>
  * <li>{@code RUNNING_WORK} admits calls from work that has already begun, such as work that needs a second lock.
  * <li>{@code QUERY} admits calls that only read, such as health checks.

@@ -32,7 +32,8 @@ final class ReplicationInfoParser {
 
     /**
      * INFO counts two kinds of connection as replicas that WAIT does not: replicas that are still in a full resync, and
-     * connections over which a Cluster slot is being migrated.
+     * connections over which a Cluster slot is being migrated. A connection that INFO does not list is taken for such a
+     * migration if the server can have one, and for a replica otherwise.
      */
     static int countReplicasAbleToAcknowledge(String info) {
         int count = parseConnectedReplicaCount(info) - countMatches(SYNCING_REPLICA_LINE, info)

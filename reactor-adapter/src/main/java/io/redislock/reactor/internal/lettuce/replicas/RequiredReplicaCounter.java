@@ -22,6 +22,7 @@ import java.util.OptionalLong;
  * <li>The replica has contacted the primary since the first timed-out WAIT began. A loading replica sends keep-alives,
  *     and a frozen one does not. A process that connects during the load has only this sign.
  * </ul>
+ * The first sign takes about 0.1 seconds to appear, and the second a second or more.
  */
 final class RequiredReplicaCounter {
 

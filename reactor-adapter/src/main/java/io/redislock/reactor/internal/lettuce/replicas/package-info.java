@@ -13,7 +13,8 @@
  *
  * <p>In the engine, {@code GrantAwaitingReplicas} withholds the lease until the replicas have acknowledged. If the
  * session ends or the server's role changes first, {@code ReplicaWait} prolongs the key on the current primary and
- * waits for that write to be replicated instead.
+ * waits for that write to be replicated instead, within the same timeout. A {@code take} fails in that case, because
+ * another caller may have set the same value.
  */
 @NullMarked
 package io.redislock.reactor.internal.lettuce.replicas;

@@ -9,6 +9,14 @@
  * the number of bytes that those calls are estimated to occupy. A <em>cycle</em> is one garbage collection, and what a
  * cycle has <em>left</em> is the heap's usage at its end. A <em>reading</em> is one sample of the heap's usage. All
  * sizes are in bytes.
+ *
+ * <p>The estimate has these limits:
+ * <ul>
+ * <li>Calls can still be refused for a while after memory has been freed, or just after the live data has grown
+ *     steeply.
+ * <li>The heap is not watched under {@code InMemoryLocks}, or if the runtime lacks the module {@code java.management}.
+ * <li>Under ZGC and Shenandoah, a runtime without {@code jdk.management} can notice a sudden burst too late.
+ * </ul>
  */
 @NullMarked
 package io.redislock.reactor.internal.overload.heap;
