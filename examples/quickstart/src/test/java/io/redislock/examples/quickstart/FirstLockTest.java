@@ -6,6 +6,7 @@ import io.lettuce.core.RedisClient;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
+import java.time.Duration;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 
@@ -24,14 +25,14 @@ class FirstLockTest {
         try (EmbeddedRedis redis = EmbeddedRedis.start()) {
             String redisUri = redis.uri();
             // snippet: first
-            RedisClient redisClient = RedisClient.create(redisUri); // redis://localhost:6379
-            ReactiveRedisLocks locks = ReactiveRedisLocks.create(redisClient); // once, at startup
+            RedisClient client = RedisClient.create(redisUri); // redis://localhost:6379
+            ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client).drainTimeout(Duration.ofSeconds(20)).build();
 
             Mono<Receipt> receipt =
                     locks.withLock("order:123", locks.defaults().finishOnCancel(), lock -> charge(order));
             // end
 
-            try (redisClient) {
+            try (client) {
                 assertThat(receipt.block(Await.PATIENCE)).isEqualTo(new Receipt(order));
                 assertThat(locks.query("order:123").blockOptional(Await.PATIENCE)).isEmpty();
             }
