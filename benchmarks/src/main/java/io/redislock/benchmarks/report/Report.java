@@ -48,9 +48,11 @@ public final class Report {
                 # Benchmark results
 
                 %s and its clients on one machine: %d processors, %s, %s.
+                Commit: %s.
                 A ÷ column is this library's value divided by the other's. See the [commands and methods](../README.md).
 
-                """.formatted(server, environment.cpus(), environment.os(), environment.jvm());
+                """.formatted(server, environment.cpus(), environment.os(), environment.jvm(),
+                environment.versions().getOrDefault("commit", "unknown"));
         return suites.values().stream().map(suite -> new MarkdownTable(environment, suite).text())
                 .collect(Collectors.joining("\n", head, ""));
     }

@@ -46,6 +46,7 @@ public record Environment(String redis, String jvm, String os, int cpus, Map<Str
             @Nullable String version = built.getProperty(name);
             versions.put(name, version == null ? "unknown" : version);
         }
+        versions.put("commit", Commit.ofThisProgram());
         return versions;
     }
 }

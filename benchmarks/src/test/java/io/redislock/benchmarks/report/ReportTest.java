@@ -42,6 +42,7 @@ class ReportTest {
                 # Benchmark results
 
                 Redis 7.0.15 and its clients on one machine: 2 processors, Linux amd64, Some VM 17.
+                Commit: 0123456789ab.
                 A ÷ column is this library's value divided by the other's. See the [commands and methods](../README.md).
 
                 ## uncontended
@@ -57,6 +58,13 @@ class ReportTest {
                 |---|---|--:|--:|
                 | smallest share, 16 waiters | % | 21.3 | – |
                 """);
+    }
+
+    @Test
+    void aFileWithoutACommitStillMakesAReport() throws Exception {
+        Environment older = new Environment("7.0.15", "Some VM 17", "Linux amd64", 2, Map.of());
+        new Report(List.of(new ResultFile(older, List.of(grants("one GET, 0.5 ms away"))))).write(folder);
+        assertThat(folder.resolve("performance.md")).content().contains("Commit: unknown.");
     }
 
     @Test
