@@ -8,7 +8,7 @@
     <version>1</version>
   </parent>
 
-  <!-- The recipes for Ktor and grpc-kotlin. -->
+  <!-- The service of docs/ktor.md, and the recipe for grpc-kotlin. -->
   <artifactId>ktor-grpc</artifactId>
 
   <properties>
@@ -44,6 +44,11 @@
       <artifactId>ktor-server-cio-jvm</artifactId>
       <version>${ktor.version}</version>
     </dependency>
+    <dependency>
+      <groupId>io.micrometer</groupId>
+      <artifactId>micrometer-registry-prometheus</artifactId>
+      <version>1.18.0</version>
+    </dependency>
 
     <dependency>
       <groupId>io.grpc</groupId>
@@ -65,6 +70,17 @@
       <groupId>org.slf4j</groupId>
       <artifactId>slf4j-simple</artifactId>
       <version>2.0.20</version>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.redislock</groupId>
+      <artifactId>reactive-redis-lock-test</artifactId>
+      <scope>test</scope>
+    </dependency>
+    <dependency>
+      <groupId>io.ktor</groupId>
+      <artifactId>ktor-server-test-host-jvm</artifactId>
+      <version>3.6.1</version>
       <scope>test</scope>
     </dependency>
     <dependency>

@@ -12,7 +12,8 @@ import java.util.concurrent.TimeUnit
 import org.junit.jupiter.api.Assertions.assertEquals
 import org.junit.jupiter.api.Test
 
-class GrpcPaymentTest : PaymentContract(busy = "ABORTED", unavailable = "UNAVAILABLE", failed = "INTERNAL") {
+class GrpcPaymentTest :
+    PaymentContract(busy = "ABORTED", unavailable = "UNAVAILABLE", failed = "INTERNAL", invalid = "INVALID_ARGUMENT") {
 
     @Volatile
     private var firstChargingCall: Context? = null
@@ -25,7 +26,7 @@ class GrpcPaymentTest : PaymentContract(busy = "ABORTED", unavailable = "UNAVAIL
     private val bankServer = grpcServerOnFreePort().addService(bank).build().start()
     private val bankChannel = grpcChannel(bankServer.port)
     private val server =
-        grpcServerOnFreePort().addService(PaymentService(locks, orders)).intercept(rememberCall).build().start()
+        grpcServerOnFreePort().addService(PaymentService(locks, Orders(shop))).intercept(rememberCall).build().start()
     private val channel = grpcChannel(server.port)
 
     @Test
@@ -54,7 +55,7 @@ class GrpcPaymentTest : PaymentContract(busy = "ABORTED", unavailable = "UNAVAIL
         return bankChannel.pay(id)
     }
 
-    override fun pay() = payOverGrpc(channel, id)
+    override fun pay(id: String) = payOverGrpc(channel, id)
 
     override fun beginPayment(): AutoCloseable {
         val own = grpcChannel(server.port)

@@ -11,6 +11,7 @@ import io.redislock.reactor.isLockBusy
 import io.redislock.reactor.isLockUnavailable
 import io.redislock.reactor.withLockAndAwait
 import java.time.Duration
+import java.util.UUID
 import java.util.concurrent.TimeUnit
 import kotlin.concurrent.thread
 import kotlinx.coroutines.currentCoroutineContext
@@ -23,19 +24,22 @@ private val log = LoggerFactory.getLogger(PaymentService::class.java)
 // snippet: grpc-service
 class PaymentService(private val locks: ReactiveRedisLocks, private val orders: Orders) : PaymentsCoroutineImplBase() {
 
-    override suspend fun pay(request: PayRequest): PayReply = try {
-        val id = request.orderId
-        locks.withLockAndAwait("order:$id", locks.defaults().noWait().finishOnCancel()) {
-            withContext(GrpcContextElement(Context.current().fork())) {
-                payReply { receipt = orders.findReceipt(id) ?: orders.chargeAndSaveReceipt(id) }
+    override suspend fun pay(request: PayRequest): PayReply {
+        val id = runCatching { UUID.fromString(request.orderId) }.getOrNull()
+            ?: throw Status.INVALID_ARGUMENT.asException()
+        try {
+            return locks.withLockAndAwait("order:$id", locks.defaults().noWait().finishOnCancel()) {
+                withContext(GrpcContextElement(Context.current().fork())) {
+                    payReply { receipt = orders.findReceipt(id) ?: orders.chargeAndSaveReceipt(id) }
+                }
             }
+        } catch (e: Exception) {
+            currentCoroutineContext().ensureActive() // throws only if the call itself was cancelled
+            if (e.isLockBusy) throw Status.ABORTED.asException()
+            if (e.isLockUnavailable) throw Status.UNAVAILABLE.asException()
+            log.error("The payment of order $id may have taken effect", e)
+            throw Status.INTERNAL.asException()
         }
-    } catch (e: Exception) {
-        currentCoroutineContext().ensureActive() // throws only if the call itself was cancelled
-        if (e.isLockBusy) throw Status.ABORTED.asException()
-        if (e.isLockUnavailable) throw Status.UNAVAILABLE.asException()
-        log.error("The payment of order ${request.orderId} may have taken effect", e)
-        throw Status.INTERNAL.asException()
     }
 }
 // end

@@ -1,5 +1,6 @@
 package shop
 
+import io.ktor.http.encodeURLPathPart
 import io.ktor.server.application.ApplicationCallPipeline
 import io.ktor.server.application.call
 import io.ktor.server.application.install
@@ -18,19 +19,21 @@ class KtorNettyPaymentTest : KtorPaymentTest(Netty)
 class KtorCioPaymentTest : KtorPaymentTest(CIO)
 
 abstract class KtorPaymentTest(engine: ApplicationEngineFactory<*, *>) :
-    PaymentContract(busy = "409, retry after 2", unavailable = "503, retry after 2", failed = "500") {
+    PaymentContract(busy = "409, retry after 2", unavailable = "503, retry after 2", failed = "500", invalid = "400") {
 
     private val handlers = CopyOnWriteArrayList<Job>()
     private val server = embeddedServer(engine, 0, LOOPBACK) {
         install(HttpRequestLifecycle) { cancelCallOnClose = true }
         intercept(ApplicationCallPipeline.Setup) { handlers += call.coroutineContext.job }
-        paymentRoutes(locks, orders)
+        paymentRoutes(locks, shop)
     }.start()
     private val port = runBlocking { server.engine.resolvedConnectors().single().port }
 
     override suspend fun charge(id: String) = bank.charge()
 
-    override fun pay() = payOverHttp(port, id)
+    /** Ktor explains a 400 in the body. */
+    override fun pay(id: String) =
+        payOverHttp(port, id.encodeURLPathPart()).let { if (it.startsWith("400")) "400" else it }
 
     override fun beginPayment() = beginPaymentOverHttp(port, id)
 

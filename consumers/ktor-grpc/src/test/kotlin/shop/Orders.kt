@@ -1,13 +1,11 @@
 package shop
 
-import java.util.concurrent.ConcurrentHashMap
+import java.util.UUID
 
 /** Saves a receipt only once the bank has replied, so a payment that is cut off in between is charged again. */
-class Orders(private val charge: suspend (id: String) -> String) {
+class Orders(private val shop: Shop) {
 
-    private val receipts = ConcurrentHashMap<String, String>()
+    suspend fun findReceipt(id: UUID): String? = shop.findReceipt(id)
 
-    fun findReceipt(id: String): String? = receipts[id]
-
-    suspend fun chargeAndSaveReceipt(id: String): String = charge(id).also { receipts[id] = it }
+    suspend fun chargeAndSaveReceipt(id: UUID): String = shop.charge(id, "$id").also { shop.saveReceipt(id, it) }
 }

@@ -12,11 +12,18 @@ import kotlinx.coroutines.runBlocking
 import kotlinx.coroutines.withTimeout
 import org.junit.jupiter.api.AfterEach
 import org.junit.jupiter.api.Assertions.assertEquals
+import org.junit.jupiter.api.Assertions.assertFalse
+import org.junit.jupiter.api.Assertions.assertTrue
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.extension.RegisterExtension
 
 /** What every recipe's handler must do. The arguments are its answers, as [pay] returns them. */
-abstract class PaymentContract(private val busy: String, private val unavailable: String, private val failed: String) {
+abstract class PaymentContract(
+    private val busy: String,
+    private val unavailable: String,
+    private val failed: String,
+    private val invalid: String,
+) {
 
     private val client = RedisClient.create(redis.url)
 
@@ -26,11 +33,11 @@ abstract class PaymentContract(private val busy: String, private val unavailable
     protected val locks: ReactiveRedisLocks = ReactiveRedisLocks.builder(client).defaults(PATIENT).build()
     protected val id = UUID.randomUUID().toString()
     protected val bank = Bank()
-    protected val orders = Orders { charge(it).also { afterCharge() } }
+    protected val shop = FakeShop { order, _ -> charge("$order").also { afterCharge() } }
 
     protected abstract suspend fun charge(id: String): String
 
-    protected abstract fun pay(): String
+    protected abstract fun pay(id: String = this.id): String
 
     /** Sends a payment on a connection of its own, which the result closes. */
     protected abstract fun beginPayment(): AutoCloseable
@@ -72,7 +79,7 @@ abstract class PaymentContract(private val busy: String, private val unavailable
 
     @Test
     fun lostLockInvitesNoRetry() {
-        val answer = CompletableFuture.supplyAsync(::pay)
+        val answer = CompletableFuture.supplyAsync { pay() }
         awaitThat("the bank has charged") { bank.charges.get() == 1 }
 
         client.connect().use { assertEquals(1, it.sync().del("order:$id")) }
@@ -109,6 +116,28 @@ abstract class PaymentContract(private val busy: String, private val unavailable
 
         assertEquals(failed, pay())
         assertEquals(1, bank.charges.get())
+    }
+
+    @Test
+    fun idWithALineBreakNeverReachesTheLog() {
+        bank.firstReply.complete(Unit)
+        afterCharge = { error("The reply is unreadable") }
+
+        val log = logOf {
+            assertEquals(failed, pay())
+            assertEquals(invalid, pay("4\nFORGED"))
+        }
+
+        assertTrue(id in log, log)
+        assertFalse("FORGED" in log, log)
+        assertEquals(1, bank.charges.get())
+    }
+
+    @Test
+    fun anotherSpellingOfTheIdTakesTheSameLock() {
+        bank.firstReply.complete(Unit)
+
+        assertEquals(busy, runBlocking { locks.withLockAndAwait("order:$id") { pay(id.uppercase()) } })
     }
 
     protected fun assertThatRetriesGetTheFirstReceipt() {

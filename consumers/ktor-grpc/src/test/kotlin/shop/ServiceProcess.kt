@@ -4,11 +4,13 @@ import io.ktor.server.cio.CIO
 import io.ktor.server.netty.Netty
 import java.nio.file.Files
 import java.nio.file.Path
+import java.util.concurrent.Future
+import java.util.concurrent.FutureTask
 import java.util.concurrent.TimeUnit
-import kotlinx.coroutines.Dispatchers
-import kotlinx.coroutines.withContext
+import kotlin.concurrent.thread
+import kotlin.time.Duration.Companion.seconds
 
-/** A recipe in a JVM of its own. Its bank withholds replies for IDs that begin with [SLOW] until [letBankReply]. */
+/** A recipe in a JVM of its own. Its bank withholds the reply for a slow order until [letBankReply]. */
 class ServiceProcess(server: String, redisUrl: String) : AutoCloseable {
 
     private val output = Files.createTempFile("service", ".log")
@@ -21,14 +23,25 @@ class ServiceProcess(server: String, redisUrl: String) : AutoCloseable {
         ServiceProcess::class.java.name,
         server,
         redisUrl,
-    ).redirectErrorStream(true).redirectOutput(output.toFile()).start()
+    ).redirectErrorStream(true).redirectOutput(output.toFile()).run { synchronized(STARTING_A_PROCESS) { start() } }
 
     val port: Int by lazy {
         awaitThat("the service listens") { LISTENING.containsMatchIn(printed()) || !process.isAlive }
         checkNotNull(LISTENING.find(printed())) { printed() }.groupValues[1].toInt()
     }
 
+    val isAlive: Boolean get() = process.isAlive
+
     fun printed(): String = Files.readString(output)
+
+    /** Repeats the payment if it fails, because a cold JVM on a busy machine can exceed the command timeout. */
+    fun beginCharge(id: String, pay: () -> String) {
+        var answer: Future<String>? = null
+        awaitThat("the work has begun") {
+            if (answer?.isDone != false) answer = FutureTask(pay).also { thread(isDaemon = true, block = it::run) }
+            "Charging $id" in printed()
+        }
+    }
 
     /** `Process.destroy` would also close the standard input, which would let the bank reply. */
     fun sigterm() = check(process.toHandle().destroy())
@@ -44,23 +57,18 @@ class ServiceProcess(server: String, redisUrl: String) : AutoCloseable {
     }
 
     companion object {
-        const val SLOW = "slow"
+        val PERIOD = 2.seconds
 
         private val LISTENING = Regex("Responding at \\S+:(\\d+)\\R")
 
         @JvmStatic
         fun main(args: Array<String>) {
             val (server, redisUrl) = args
-            val orders = Orders { id ->
-                println("Charging $id")
-                if (id.startsWith(SLOW)) withContext(Dispatchers.IO) { System.`in`.read() }
-                println("Paid $id")
-                "receipt"
-            }
+            val shop = RecordingShop(server, redisUrl)
             when (server) {
-                "Netty" -> serve(Netty, LOOPBACK, 0, redisUrl, orders)
-                "CIO" -> serve(CIO, LOOPBACK, 0, redisUrl, orders)
-                else -> start(grpcServerOnFreePort(), redisUrl, orders)
+                "Netty" -> serve(Netty, LOOPBACK, 0, redisUrl, shop, PERIOD)
+                "CIO" -> serve(CIO, LOOPBACK, 0, redisUrl, shop, PERIOD)
+                else -> start(grpcServerOnFreePort(), redisUrl, Orders(shop))
                     .also { println("Responding at $LOOPBACK:${it.port}") }
                     .awaitTermination()
             }

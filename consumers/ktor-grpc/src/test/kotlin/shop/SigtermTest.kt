@@ -1,9 +1,6 @@
 package shop
 
 import io.lettuce.core.RedisClient
-import java.util.concurrent.Future
-import java.util.concurrent.FutureTask
-import kotlin.concurrent.thread
 import org.junit.jupiter.api.AfterEach
 import org.junit.jupiter.api.Assertions.assertEquals
 import org.junit.jupiter.api.Assertions.assertFalse
@@ -27,13 +24,13 @@ class SigtermTest {
     @ParameterizedTest
     @ValueSource(strings = ["Netty", "CIO"])
     fun ktorFinishesWorkThatOutlastsItsShutdownTimeout(engine: String) = ServiceProcess(engine, redis.url).use {
-        val id = ServiceProcess.SLOW + engine
+        val id = RecordingShop.slowOrder()
         val port = it.port
-        beginCharge(it, id) { payOverHttp(port, id) }
+        it.beginCharge(id) { payOverHttp(port, id) }
 
         it.sigterm()
         assertFalse(it.exitsWithin(LONGER_THAN_KTOR_WAITS), "exited during the work")
-        awaitThat("new payments are refused") { payOverHttp(port, "new$engine") == "503, retry after 2" }
+        awaitThat("new payments are refused") { payOverHttp(port, newOrder()) == "503, retry after 2" }
 
         assertThatWorkFinishes(it, id)
     }
@@ -41,7 +38,7 @@ class SigtermTest {
     @ParameterizedTest
     @ValueSource(strings = ["Netty", "CIO"])
     fun idleKtorDoesNotWaitForTheDrainTimeout(engine: String) = ServiceProcess(engine, redis.url).use {
-        awaitThat("a payment succeeds") { payOverHttp(it.port, "quick$engine") == "receipt" }
+        awaitThat("a payment succeeds") { payOverHttp(it.port, newOrder()) == "receipt" }
 
         it.sigterm()
 
@@ -51,10 +48,10 @@ class SigtermTest {
     /** Without a client, the server has no call to wait for, so only the locks keep the JVM alive. */
     @Test
     fun grpcFinishesWorkWhoseClientHasLeft() = ServiceProcess("gRPC", redis.url).use {
-        val id = ServiceProcess.SLOW + "gRPC"
+        val id = RecordingShop.slowOrder()
         val channel = grpcChannel(it.port)
         try {
-            beginCharge(it, id) { payOverGrpc(channel, id) }
+            it.beginCharge(id) { payOverGrpc(channel, id) }
         } finally {
             channel.shutdownNow()
         }
@@ -63,15 +60,6 @@ class SigtermTest {
         assertFalse(it.exitsWithin(3), "exited during the work")
 
         assertThatWorkFinishes(it, id)
-    }
-
-    /** Repeats the payment if it fails, because a cold JVM on a busy machine can exceed the command timeout. */
-    private fun beginCharge(service: ServiceProcess, id: String, pay: () -> String) {
-        var answer: Future<String>? = null
-        awaitThat("the work has begun") {
-            if (answer?.isDone != false) answer = FutureTask(pay).also { thread(isDaemon = true, block = it::run) }
-            "Charging $id" in service.printed()
-        }
     }
 
     private fun assertThatWorkFinishes(service: ServiceProcess, id: String) {
