@@ -51,10 +51,10 @@
 
     <!-- What users meet. The profile "oldest" runs the tests on the other end of the range. -->
     <lettuce.version>7.9.0.RELEASE</lettuce.version>
-    <reactor.version>3.9.0</reactor.version>
-    <reactor-bom.version>2026.0.0</reactor-bom.version>
+    <reactor.version>3.9.1</reactor.version>
+    <reactor-bom.version>2026.0.1</reactor-bom.version>
     <netty.version>4.2.22.Final</netty.version>
-    <micrometer.version>1.18.0</micrometer.version>
+    <micrometer.version>1.18.1</micrometer.version>
     <kotlin.version>2.5.0</kotlin.version>
     <kotlin-stdlib.version>${kotlin.version}</kotlin-stdlib.version>
     <kotlinx-coroutines.version>1.11.0</kotlinx-coroutines.version>
@@ -765,7 +765,7 @@
       </properties>
     </profile>
     <profile>
-      <!-- mvn -B -Dredislock.boot=4.0.10 compile surefire:test: the tests of the starter -->
+      <!-- mvn -B -Dredislock.boot=4.0.11 compile surefire:test: the tests of the starter -->
       <id>spring-boot</id>
       <activation>
         <property>

@@ -17,7 +17,7 @@
     <maven.deploy.skip>true</maven.deploy.skip>
     <jmh.version>1.37</jmh.version>
     <redisson.version>4.8.0</redisson.version>
-    <spring-boot.version>4.2.0</spring-boot.version>
+    <spring-boot.version>4.2.1</spring-boot.version>
     <spring-integration.version>7.2.0</spring-integration.version>
   </properties>
 

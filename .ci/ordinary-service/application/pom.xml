@@ -10,7 +10,7 @@
   <packaging>pom</packaging>
 
   <properties>
-    <boot.version>4.2.0</boot.version>
+    <boot.version>4.2.1</boot.version>
     <cloud.version>5.1.0</cloud.version>
   </properties>
 
