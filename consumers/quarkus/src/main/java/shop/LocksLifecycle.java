@@ -26,7 +26,8 @@ class LocksLifecycle {
         locks = ReactiveRedisLocks.builder(client).drainTimeout(Duration.ofSeconds(20)).build();
     }
 
-    void close(@Observes ShutdownDelayInitiatedEvent event) {
+    void close(@Observes ShutdownDelayInitiatedEvent event) throws InterruptedException {
+        Thread.sleep(5000); // Quarkus still serves, until your load balancer has removed this instance
         locks.close().block();
         client.shutdown();
     }
