@@ -765,7 +765,7 @@
       </properties>
     </profile>
     <profile>
-      <!-- mvn -B -Dredislock.boot=4.0.11 compile surefire:test: the tests of the starter -->
+      <!-- mvn -B -Dredislock.boot=4.0.10 compile surefire:test: the tests of the starter -->
       <id>spring-boot</id>
       <activation>
         <property>

@@ -18,7 +18,7 @@
     <!-- Compiled and tested on the oldest supported one. The profile "spring-boot" runs the tests on others. -->
     <redislock.boot>3.5.16</redislock.boot>
     <!-- Where the health classes are since Boot 4: compiled against, and left out when the tests run on Boot 3. -->
-    <spring-boot-health.version>4.0.11</spring-boot-health.version>
+    <spring-boot-health.version>4.0.10</spring-boot-health.version>
     <maven.test.dependency.excludes>org.springframework.boot:spring-boot-health</maven.test.dependency.excludes>
     <!-- The last one for Boot 3.5. The tests on Boot 4 need a later one. -->
     <redisson.version>3.52.0</redisson.version>

@@ -12,7 +12,7 @@
   <artifactId>quarkus</artifactId>
 
   <properties>
-    <quarkus.version>3.33.5.1</quarkus.version>
+    <quarkus.version>3.33.2</quarkus.version>
     <maven.compiler.parameters>true</maven.compiler.parameters>
   </properties>
 
