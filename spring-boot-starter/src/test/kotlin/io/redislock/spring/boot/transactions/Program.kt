@@ -87,10 +87,12 @@ internal class Program(val seed: Long) {
             in 40..<55 -> Action.Select(database())
             in 55..<65 -> Action.Inspect()
             in 65..<75 -> Action.Publish(ids++)
-            in 75..<93 -> Action.Register(ids++, if (chance(75)) null else if (chance(80)) insert() else Action.Throw())
+            in 75..<93 -> Action.Register(ids++, if (chance(75)) null else beforeCommit())
             else -> Action.Throw()
         }
     }
+
+    private fun beforeCommit() = if (chance(80)) insert() else Action.Throw()
 
     private fun insert() = Action.Insert(database(), ids++)
 

@@ -70,12 +70,12 @@ internal class SameAsSpringTest {
         return (Locking.entries - Locking.NONE).firstNotNullOfOrNull { locking ->
             val actual = ProgramRun(program, locking, starter, databases).runToEnd()
             val same = expected.zip(actual).takeWhile { (one, other) -> one == other }.size
-            """
-            |With locks $locking, after ${expected.take(same).takeLast(SHOWN)}
-            |  plain Spring: ${expected.drop(same).take(SHOWN)}
-            |  with locks:   ${actual.drop(same).take(SHOWN)}
-            |in $program
-            """.trimMargin().takeIf { actual != expected }
+            listOf(
+                "With locks $locking, after ${expected.take(same).takeLast(SHOWN)}",
+                "  plain Spring: ${expected.drop(same).take(SHOWN)}",
+                "  with locks:   ${actual.drop(same).take(SHOWN)}",
+                "in $program",
+            ).joinToString("\n").takeIf { actual != expected }
         }
     }
 
