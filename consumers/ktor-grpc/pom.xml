@@ -14,7 +14,7 @@
   <properties>
     <kotlin.version>2.5.0</kotlin.version>
     <ktor.version>3.6.2</ktor.version>
-    <grpc.version>1.84.1</grpc.version>
+    <grpc.version>1.84.3</grpc.version>
   </properties>
 
   <dependencies>
@@ -47,7 +47,7 @@
     <dependency>
       <groupId>io.micrometer</groupId>
       <artifactId>micrometer-registry-prometheus</artifactId>
-      <version>1.18.0</version>
+      <version>1.18.1</version>
     </dependency>
 
     <dependency>
