@@ -19,7 +19,7 @@ import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
 import io.redislock.reactor.internal.work.WorkScope;
-import io.redislock.spring.boot.internal.transaction.FinishingWorkSynchronization;
+import io.redislock.spring.boot.internal.transaction.EnclosingTransactions;
 import io.redislock.spring.boot.internal.transaction.LockInsideTransactionWarnings;
 import java.time.Duration;
 import java.util.List;
@@ -207,7 +207,7 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
             if (acquiring != null) {
                 transactions.warnIfInsideTransaction(context, key, acquiring);
                 if (acquiring.isFinishOnCancel()) {
-                    FinishingWorkSynchronization.trackUpcomingWork(context);
+                    EnclosingTransactions.trackUpcomingWork(context);
                 }
             }
             ReactiveRedisLocks then = connection.current();

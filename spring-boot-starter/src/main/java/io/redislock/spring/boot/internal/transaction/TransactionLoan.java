@@ -2,6 +2,7 @@ package io.redislock.spring.boot.internal.transaction;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.reactor.internal.work.WorkTracker;
+import io.redislock.spring.boot.internal.transaction.TransactionState.Role;
 import java.util.AbstractSet;
 import java.util.ArrayDeque;
 import java.util.Deque;
@@ -38,9 +39,6 @@ import reactor.util.context.Context;
  * loan may also <i>cover</i> an earlier one to the same borrower, and either may end first.
  */
 final class TransactionLoan {
-
-    /** The keys under which the resources of a context name the loan in which it has that role. */
-    enum Role { LENDER, BORROWER }
 
     private final TransactionContext lender;
     private final TransactionContext borrower;

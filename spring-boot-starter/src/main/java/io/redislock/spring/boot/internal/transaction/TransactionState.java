@@ -19,9 +19,12 @@ record TransactionState(Map<Object, Object> resources, @Nullable Set<Transaction
 
     static final TransactionState EMPTY = new TransactionState(Map.of(), null, false, null, false, null);
 
+    /** The keys under which a context's resources name the loan in which it has that role. They are never copied. */
+    enum Role { LENDER, BORROWER }
+
     static TransactionState of(TransactionContext context) {
         Map<Object, Object> resources = readUnguarded(() -> new HashMap<>(context.getResources()));
-        resources.keySet().removeIf(TransactionLoan.Role.class::isInstance);
+        resources.keySet().removeIf(Role.class::isInstance);
         return new TransactionState(resources, context.getSynchronizations(), context.isActualTransactionActive(),
                 context.getCurrentTransactionName(), context.isCurrentTransactionReadOnly(),
                 context.getCurrentTransactionIsolationLevel());
