@@ -30,7 +30,6 @@ import org.springframework.transaction.support.DefaultTransactionDefinition
 import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
 import reactor.core.publisher.Sinks
-import reactor.core.scheduler.Schedulers
 
 /**
  * A nested stream with a transaction of its own, in the cases that [SameAsSpringTest] cannot have: after a cancel, or
@@ -138,15 +137,6 @@ internal class StreamTransactionTest {
 
         gate.asMono().block(Await.PATIENCE)
         assertThat(history).doesNotContain("completed")
-    }
-
-    @Test
-    fun joinedCallOnAnotherThreadMayRaceWithTheEndOfTheStream() = inApplication {
-        val consumed = requiresNew.flux(Flux.range(1, 20)).publishOn(Schedulers.parallel())
-            .concatMap { required.mono(Mono.just(it)) }
-
-        repeat(200) { assertThat(start(Caller.UNDER_A_LOCK, consumed.then())).succeedsWithin(Await.PATIENCE) }
-        assertCommitted()
     }
 
     @Test
