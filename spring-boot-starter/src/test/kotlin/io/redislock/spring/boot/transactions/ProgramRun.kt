@@ -45,7 +45,7 @@ internal class ProgramRun(
     }
 
     fun perform(action: Action): Mono<Void> = when (action) {
-        is Action.Insert -> databases[action.database].write(id, action.row)
+        is Action.Insert -> insert(databases[action.database], action.row)
         is Action.Select -> databases[action.database].read(id).flatMap { record("read $it") }
         is Action.Inspect -> withTransaction { record(describe(it)) }
         is Action.Publish -> withTransaction { TransactionalEventPublisher(beans).publishEvent(Event(action.event)) }
@@ -53,6 +53,13 @@ internal class ProgramRun(
         is Action.Throw -> Mono.error(CallTreeRun.PlannedFailure())
         else -> error("not a simple action")
     }
+
+    /**
+     * PostgreSQL's driver signals an error before it knows that the transaction has failed, which decides whether it
+     * tries to release a savepoint. After one more statement it knows, however soon the program goes on.
+     */
+    private fun insert(database: ObservedDatabase, row: Int): Mono<Void> =
+        database.write(id, row).onErrorResume { database.read(id).onErrorComplete().then(Mono.error(it)) }
 
     fun newElement() = elements.incrementAndGet().also { handled[it] = Sinks.empty() }
 
