@@ -63,8 +63,11 @@ final class AcquireOutput extends CommandOutput<String, String, Long> implements
     }
 
     @Override
-    public Long get() {
+    public @Nullable Long get() {
         Long left = remaining.get(); // null after an error: the slot moved away in between
+        if (left == null && !remaining.hasError()) {
+            return null; // PTTL never answers nil, so neither reply can be believed
+        }
         if (left != null && left == ABSENT) {
             return 0L;
         }

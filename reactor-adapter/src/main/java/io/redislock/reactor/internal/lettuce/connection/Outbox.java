@@ -75,6 +75,7 @@ public final class Outbox implements CommandOutbox {
     private volatile @Nullable EventExecutor eventLoop;
     private volatile @Nullable EventLoopWatchdog watch;
     private volatile boolean replaced;
+    private volatile boolean outOfStep;
     /** Whether more commands are about to follow. Used on the event loop only. */
     private boolean held;
 
@@ -252,6 +253,15 @@ public final class Outbox implements CommandOutbox {
                 next.completeExceptionally(primary.notConnected());
             }
         }
+    }
+
+    /** See {@link PrimaryConnection#leaveOutOfStep}. */
+    void markOutOfStep() {
+        outOfStep = true;
+    }
+
+    static boolean isOutOfStep(StoreCommand<?> sent) {
+        return ((Outbox) sent.sender()).outOfStep;
     }
 
     int inFlight() {

@@ -16,6 +16,7 @@ import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.Deadlines;
+import io.redislock.reactor.internal.time.PerSubjectThrottle;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.io.IOException;
 import java.net.SocketAddress;
@@ -48,6 +49,7 @@ import reactor.core.publisher.Mono;
 public final class PrimaryConnection implements RedisConnectionStateListener {
 
     private static final String NO_CONNECTION = "there is no connection";
+    private static final String OUT_OF_STEP = "the replies do not match the commands";
     private static final String SHUT_DOWN = "the Redis client was shut down. Call close() before shutting it down";
 
     private static final AsyncLogger LOG = AsyncLogger.of(PrimaryConnection.class);
@@ -55,6 +57,8 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     private final StuckConnectionReconnector monitor;
     private final Deadlines timeouts = new Deadlines(TimeSource.SYSTEM);
     private final InFlightLimiter window;
+    private final PerSubjectThrottle outOfStepWarnings =
+            new PerSubjectThrottle(TimeSource.SYSTEM, Duration.ofMinutes(1), 1);
     /** To be sent when a server accepts them, unless they are withdrawn before. */
     private final Queue<StoreCommand<?>> parked = new ConcurrentLinkedQueue<>();
     /** Only where the client may drop commands. */
@@ -383,6 +387,25 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         disconnect();
         search("Sentinel has replaced the primary");
         Optional.ofNullable(tracking).ifPresent(Tracking::primaryReplaced);
+    }
+
+    /**
+     * A command has read a reply that cannot be its own. Replies are matched to commands only by their order, so once
+     * the client or a proxy has miscounted, each later command reads another's reply, and can take a busy key for free.
+     * No further reply of that connection is believed, and what it has not answered is sent again on a new one.
+     */
+    void leaveOutOfStep(StoreCommand<?> misanswered) {
+        ((Outbox) misanswered.sender()).markOutOfStep();
+        if (!misanswered.isIn(outbox())) {
+            return;
+        }
+        if (outOfStepWarnings.tryAcquire(OUT_OF_STEP)) {
+            LOG.warn("Replacing the connection to {}: {}, as the reply to {} shows", remoteAddress(), OUT_OF_STEP,
+                    misanswered.getType());
+        }
+        Optional.ofNullable(tracking).ifPresent(Tracking::disconnected);
+        disconnect();
+        search(OUT_OF_STEP);
     }
 
     public boolean isHoldingOff() {

@@ -1,9 +1,11 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
 import io.lettuce.core.RedisCommandTimeoutException;
+import io.lettuce.core.RedisException;
 import io.lettuce.core.tracing.TraceContext;
 import io.redislock.reactor.internal.lettuce.command.ErrorHint;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
+import io.redislock.reactor.internal.lettuce.command.ReplyType;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand.Purpose;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
@@ -184,8 +186,14 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
         @Override
         public void onReply(StoreCommand<R> replied) {
-            String error = replied.whyNoAnswer();
             PrimaryConnection from = PrimaryConnection.of(replied);
+            if (Outbox.isOutOfStep(replied)) {
+                if (replied == command) { // else decoding this reply has failed, and a copy is under way
+                    onFailure(replied, from.notConnected());
+                }
+                return;
+            }
+            String error = replied.whyNoAnswer();
             if (error == null || !RedisErrorKind.of(error).isServerNotWritable()) {
                 from.answered(replied);
             }
@@ -197,10 +205,9 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             }
             T reply;
             try {
-                R decoded = error == null ? replied.get() : null;
-                reply = decoded == null ? null : call.parser.apply(decoded);
-            } catch (RuntimeException unexpected) {
-                onFailure(replied, unexpected);
+                reply = error == null ? call.parser.apply(Objects.requireNonNull(replied.get(), "nil")) : null;
+            } catch (RuntimeException impossible) {
+                failForImpossibleReply(replied, impossible);
                 return;
             }
             Answer<T> answer = reply == null ? null : new Answer<>(reply, mayHaveRunBefore(replied),
@@ -216,16 +223,25 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                 subscriber.onError(StoreFailure.of("Redis answered with an error: " + ErrorHint.appendTo(error)
                         + (mayHaveRun ? ". The command may have run" : ""), RedisErrorKind.toException(error),
                         mayHaveRun));
-            } else {
-                subscriber.onError(StoreFailure.outcomeUnknown("Redis answered a script with nil", null));
             }
         }
 
         @Override
         public void onFailure(StoreCommand<R> failed, Throwable failure) {
-            if (resends(failed, null, failure)) {
-                return;
+            if (ReplyType.isMismatch(failure) && failed.timesWritten() > 0 && !Outbox.isOutOfStep(failed)) {
+                failForImpossibleReply(failed, failure);
+            } else if (!resends(failed, null, failure)) {
+                fail(failed, failure);
             }
+        }
+
+        /** The request is not sent again: a server that always answers it so would get connections without end. */
+        private void failForImpossibleReply(StoreCommand<R> misanswered, Throwable why) {
+            PrimaryConnection.of(misanswered).leaveOutOfStep(misanswered);
+            fail(misanswered, new RedisException("what was read is no reply to " + misanswered.getType(), why));
+        }
+
+        private void fail(StoreCommand<R> failed, Throwable failure) {
             // After the client's own timeout, the reply may still come.
             boolean timeout = failure instanceof RedisCommandTimeoutException;
             CoreSubscriber<? super Answer<T>> subscriber = end();
