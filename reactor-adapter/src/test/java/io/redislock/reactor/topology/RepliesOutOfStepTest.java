@@ -6,8 +6,14 @@ import static io.redislock.reactor.support.LocksFixture.PATIENT;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.lettuce.core.ClientOptions;
+import io.lettuce.core.RedisChannelHandler;
 import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisConnectionStateListener;
 import io.lettuce.core.RedisURI;
+import io.lettuce.core.TimeoutOptions;
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.api.push.PushListener;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.lettuce.core.internal.HostAndPort;
 import io.lettuce.core.resource.ClientResources;
@@ -26,6 +32,8 @@ import io.redislock.testsupport.RedisCluster;
 import io.redislock.testsupport.RedisServer;
 import io.redislock.testsupport.ReplicatedRedis;
 import io.redislock.testsupport.Sentinels;
+import java.net.SocketAddress;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -161,6 +169,48 @@ class RepliesOutOfStepTest {
             assertThat(log.with("Replacing the connection")).singleElement().asString().contains("WARN", "GET");
         }
         assertThat(proxy.accepted()).isEqualTo(connections + 3);
+    }
+
+    /** Lettuce then fails the oldest command without consuming its reply, as it does when memory runs out. */
+    @Test
+    void errorWhileReadingCannotShiftTheNextReply() {
+        startProxiedServer();
+        RedisClient client = deployment.closeAfterTest(RedisClient.create(proxy.uri()));
+        client.addListener(new RedisConnectionStateListener() {
+            @Override
+            public void onRedisConnected(RedisChannelHandler<?, ?> connection, SocketAddress address) {
+                ((StatefulRedisConnection<?, ?>) connection).addListener((PushListener) push -> {
+                    throw new NoClassDefFoundError("in a listener");
+                });
+            }
+        });
+        locks = deployment.locks(ReactiveRedisLocks.builder(client));
+        LocksFixture.settle(locks, FREE);
+        deployment.adminConnection(server).set(BUSY, "another");
+        answerTriggerWith(NO_REPLY + "\r\n" + NIL);
+
+        assertOutcomeUnknown(locks.query(TRIGGER));
+
+        assertThat(locks.query(BUSY).block(Await.PATIENCE)).isEqualTo("another");
+    }
+
+    @Test
+    void repliesAfterTheClientsOwnTimeoutAreNotOutOfStep() {
+        startProxiedServer();
+        RedisClient client = deployment.closeAfterTest(RedisClient.create(proxy.uri()));
+        TimeoutOptions oneSecond = TimeoutOptions.enabled(Duration.ofSeconds(1));
+        client.setOptions(ClientOptions.builder().timeoutOptions(oneSecond).build());
+        locks = deployment.locks(ReactiveRedisLocks.builder(client));
+        usePlainCommands();
+        proxy.delayReplies(Await.PATIENCE); // also those of any further connection, which could replace this one
+
+        try (LoggedLines log = new LoggedLines()) {
+            assertOutcomeUnknown(locks.acquire(FREE));
+            proxy.reset();
+
+            Deployment.awaitLock(locks, FREE);
+            assertThat(log.with("Replacing the connection")).isEmpty();
+        }
     }
 
     private void assertBusyKeyIsNotAcquired() {

@@ -29,7 +29,15 @@ final class AcquireOutput extends CommandOutput<String, String, Long> implements
     private static final long ABSENT = -2;
 
     private final String token;
-    private final CommandOutput<String, String, Long> remaining = new IntegerOutput<>(StringCodec.UTF8);
+    private final CommandOutput<String, String, Long> remaining = new IntegerOutput<>(StringCodec.UTF8) {
+        @Override
+        public void set(@Nullable ByteBuffer text) {
+            super.set(text);
+            if (output == null) {
+                throw new UnsupportedOperationException("PTTL answers only numbers");
+            }
+        }
+    };
     private boolean acquired;
     private boolean shared;
 
@@ -63,11 +71,8 @@ final class AcquireOutput extends CommandOutput<String, String, Long> implements
     }
 
     @Override
-    public @Nullable Long get() {
+    public Long get() {
         Long left = remaining.get(); // null after an error: the slot moved away in between
-        if (left == null && !remaining.hasError()) {
-            return null; // PTTL never answers nil, so neither reply can be believed
-        }
         if (left != null && left == ABSENT) {
             return 0L;
         }

@@ -40,9 +40,4 @@ public interface ReplyType<R> {
     };
 
     CommandOutput<String, String, R> createOutput();
-
-    /** Whether this is how an output fails for a reply of a type that it cannot decode. */
-    static boolean isMismatch(Throwable failure) {
-        return failure instanceof UnsupportedOperationException || failure instanceof NumberFormatException;
-    }
 }

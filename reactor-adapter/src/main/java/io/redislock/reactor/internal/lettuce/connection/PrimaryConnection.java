@@ -390,18 +390,18 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     }
 
     /**
-     * A command has read a reply that cannot be its own. Replies are matched to commands only by their order, so once
-     * the client or a proxy has miscounted, each later command reads another's reply, and can take a busy key for free.
+     * A command cannot have got its own reply. Replies are matched to commands only by their order, so once the client
+     * or a proxy has miscounted, each later command reads another's reply, and can mistake a busy key for a free one.
      * No further reply of that connection is believed, and what it has not answered is sent again on a new one.
      */
-    void leaveOutOfStep(StoreCommand<?> misanswered) {
+    void leaveOutOfStep(StoreCommand<?> misanswered, Throwable sign) {
         ((Outbox) misanswered.sender()).markOutOfStep();
         if (!misanswered.isIn(outbox())) {
             return;
         }
         if (outOfStepWarnings.tryAcquire(OUT_OF_STEP)) {
-            LOG.warn("Replacing the connection to {}: {}, as the reply to {} shows", remoteAddress(), OUT_OF_STEP,
-                    misanswered.getType());
+            LOG.warn("Replacing the connection to " + remoteAddress() + " after " + misanswered.getType() + ": "
+                    + OUT_OF_STEP, sign);
         }
         Optional.ofNullable(tracking).ifPresent(Tracking::disconnected);
         disconnect();

@@ -1,11 +1,9 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
 import io.lettuce.core.RedisCommandTimeoutException;
-import io.lettuce.core.RedisException;
 import io.lettuce.core.tracing.TraceContext;
 import io.redislock.reactor.internal.lettuce.command.ErrorHint;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
-import io.redislock.reactor.internal.lettuce.command.ReplyType;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand.Purpose;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
@@ -205,9 +203,10 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             }
             T reply;
             try {
-                reply = error == null ? call.parser.apply(Objects.requireNonNull(replied.get(), "nil")) : null;
+                reply = error != null ? null
+                        : call.parser.apply(Objects.requireNonNull(replied.get(), "Redis answered a script with nil"));
             } catch (RuntimeException impossible) {
-                failForImpossibleReply(replied, impossible);
+                leaveConnectionAndFail(replied, impossible);
                 return;
             }
             Answer<T> answer = reply == null ? null : new Answer<>(reply, mayHaveRunBefore(replied),
@@ -228,17 +227,26 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
         @Override
         public void onFailure(StoreCommand<R> failed, Throwable failure) {
-            if (ReplyType.isMismatch(failure) && failed.timesWritten() > 0 && !Outbox.isOutOfStep(failed)) {
-                failForImpossibleReply(failed, failure);
+            if (showsRepliesOutOfStep(failure) && failed.timesWritten() > 0 && !Outbox.isOutOfStep(failed)) {
+                leaveConnectionAndFail(failed, failure);
             } else if (!resends(failed, null, failure)) {
                 fail(failed, failure);
             }
         }
 
+        /**
+         * An output throws one of these exceptions for a reply of the wrong type. After an {@code Error} while reading,
+         * Lettuce fails the oldest command, and gives its reply to the next.
+         */
+        private static boolean showsRepliesOutOfStep(Throwable failure) {
+            return failure instanceof UnsupportedOperationException || failure instanceof NumberFormatException
+                    || failure instanceof Error;
+        }
+
         /** The request is not sent again: a server that always answers it so would get connections without end. */
-        private void failForImpossibleReply(StoreCommand<R> misanswered, Throwable why) {
-            PrimaryConnection.of(misanswered).leaveOutOfStep(misanswered);
-            fail(misanswered, new RedisException("what was read is no reply to " + misanswered.getType(), why));
+        private void leaveConnectionAndFail(StoreCommand<R> misanswered, Throwable why) {
+            PrimaryConnection.of(misanswered).leaveOutOfStep(misanswered, why);
+            fail(misanswered, why);
         }
 
         private void fail(StoreCommand<R> failed, Throwable failure) {
