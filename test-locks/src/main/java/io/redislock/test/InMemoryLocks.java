@@ -28,9 +28,9 @@ import reactor.core.publisher.Mono;
  *         .verifyError(LockNotAcquiredException.class);
  * }</pre>
  *
- * <p>A loss that a test causes is deterministic: {@link #lose}, {@link #makeBusy} and {@link #reset} cancel the work on
- * the calling thread, before they return. A coroutine or a blocking function has been told by then, but may end later.
- * During an {@linkplain #makeUnavailable outage}, the holder learns of the loss only when that or its lease ends.
+ * <p>{@link #lose}, {@link #makeBusy} and {@link #reset} cancel work that has begun on the calling thread, before they
+ * return. A coroutine or a blocking function has been told by then, but may end later. During an
+ * {@linkplain #makeUnavailable outage}, the holder learns of the loss only when that or its lease ends.
  *
  * <p>Time is Reactor's virtual time while that is installed, as by {@code StepVerifier.withVirtualTime}, and real time
  * otherwise. One instance can be used in both. But no lock should be held or waited for when virtual time begins or

@@ -51,8 +51,8 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
     private @Nullable Subscription workSubscription;
     @GuardedBy("this")
     private long requested;
-    // These two fields are set under the monitor when the lock arrives, and never change afterwards. Whoever reads them
-    // without it runs after the acquisition's signal, or has seen the lock under the monitor.
+    // These two fields are set under the monitor when the lock arrives, and never change afterwards. Code that reads
+    // them without it runs after the acquisition's signal, or has seen the lock under the monitor.
     private @Nullable LockProtectingWork lock;
     private boolean finishOnCancel;
     private volatile boolean cancelled;
