@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.IntPredicate;
 import java.util.function.ObjIntConsumer;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
@@ -165,6 +166,10 @@ final class SharedKeyCommandBatcher {
             return request.changes().isEmpty();
         }
 
+        boolean isRenewal() {
+            return !isAcquisition() && request.changes().get(0).operation() == ReleaseOrExtensionKind.PROLONG;
+        }
+
         void sendUnbatched() {
             subscription.update(Mono.defer(unbatched).contextWrite(context).subscribe(
                     answer -> runInOwnTrace(() -> outcome.tryEmitValue(answer)),
@@ -277,8 +282,11 @@ final class SharedKeyCommandBatcher {
                             failure -> notifyEachCommand((command, index) -> command.emitBatchFailure(failure, index)));
         }
 
+        /** Renewals come first: the subscriber of a release may block, and the batch's timeout is over by now. */
         private void notifyEachCommand(ObjIntConsumer<BatchedCommand<?>> outcome) {
-            IntStream.range(0, commands.size())
+            IntPredicate isRenewal = index -> commands.get(index).isRenewal();
+            IntStream.concat(IntStream.range(0, commands.size()).filter(isRenewal),
+                            IntStream.range(0, commands.size()).filter(isRenewal.negate()))
                     .forEach(index -> commands.get(index)
                             .runInOwnTrace(() -> outcome.accept(commands.get(index), index)));
         }

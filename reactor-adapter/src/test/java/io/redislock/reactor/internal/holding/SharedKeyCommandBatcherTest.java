@@ -81,6 +81,19 @@ class SharedKeyCommandBatcherTest {
     }
 
     @Test
+    void renewalGetsItsReplyBeforeAReleaseWhoseSubscriberMayBlock() {
+        List<String> told = new ArrayList<>();
+        batcher.release(READ, "a", TIMEOUT).subscribe(own -> told.add("release " + own.reply()));
+        batcher.renew(READ, "b", EXPIRY, null, TIMEOUT).subscribe(own -> told.add("renewal " + own.reply()));
+        batcher.acquire(READ, token, EXPIRY, null, TIMEOUT).subscribe(own -> told.add("attempt"));
+
+        endTurn();
+        answer.tryEmitValue(new Answer<>(REPLY, false));
+
+        assertThat(told).containsExactly("renewal ABSENT", "release DONE", "attempt");
+    }
+
+    @Test
     void eachGetsItsPartOfALateReply() {
         List<Object> late = new ArrayList<>();
         List.of(batcher.release(READ, "a", TIMEOUT), batcher.release(READ, "b", TIMEOUT),

@@ -38,6 +38,9 @@ import reactor.core.publisher.MonoSink;
  * has lost its Cluster slots, the batch may be lost. A successful WAIT would then prove nothing, even if the server
  * became the primary again, so the waits end with {@link ReplicaWaitOutcome#INTERRUPTED}. After an error that a retry
  * cannot fix, such as a denial of WAIT, they all fail with a {@link StoreFailure}.
+ *
+ * <p>The writes of a batch are signalled in turn, and the work of one may block the event loop. So an acknowledged
+ * write stays pending until its turn. If its timeout or the end of the session comes first, that signals its success.
  */
 final class ReplicaWaitBatcher {
 
@@ -113,8 +116,9 @@ final class ReplicaWaitBatcher {
     private synchronized List<PendingWrite> nextBatch() {
         // The flag is updated under the monitor. A write that was added between the check and the update would
         // otherwise see a running batch, and no thread would start the next one.
-        batchRunning.set(!pendingWrites.isEmpty());
-        return List.copyOf(pendingWrites);
+        List<PendingWrite> batch = pendingWrites.stream().filter(write -> write.acknowledgement == null).toList();
+        batchRunning.set(!batch.isEmpty());
+        return batch;
     }
 
     private void sendMarkerAndAwaitReplicas(int failures, boolean redirected) {
@@ -160,8 +164,7 @@ final class ReplicaWaitBatcher {
     }
 
     private void completeBatchAndStartNext(List<PendingWrite> batch, WaitResult count) {
-        List<PendingWrite> succeeded = count.hasEnoughReplicas()
-                ? batch.stream().filter(PendingWrite::tryRemove).toList() : List.of();
+        List<PendingWrite> succeeded = count.hasEnoughReplicas() ? batch : List.of();
         boolean noReplica = count.required() == 0;
         if (noReplica && !withoutReplica) {
             LOG.warn("No replica is connected to the primary. Locks with connectedReplicas() go on without one, and "
@@ -170,9 +173,10 @@ final class ReplicaWaitBatcher {
             LOG.info("A replica is connected to the primary again");
         }
         withoutReplica = noReplica;
-        sendMarkerAndAwaitReplicas(0, false);
         ReplicaWaitOutcome outcome = noReplica ? ReplicaWaitOutcome.NO_REPLICA : ReplicaWaitOutcome.ACKNOWLEDGED;
-        succeeded.forEach(write -> Steps.run(() -> write.sink.success(outcome)));
+        succeeded.forEach(write -> write.acknowledgement = outcome);
+        sendMarkerAndAwaitReplicas(0, false);
+        succeeded.forEach(write -> write.completeIfPending(sink -> sink.success(outcome)));
     }
 
     private Throwable mapMarkerError(RedisCommandExecutionException error, boolean inAnySlot) {
@@ -254,6 +258,7 @@ final class ReplicaWaitBatcher {
 
         private final String key;
         private final MonoSink<ReplicaWaitOutcome> sink;
+        private volatile @Nullable ReplicaWaitOutcome acknowledgement;
 
         PendingWrite(String key, MonoSink<ReplicaWaitOutcome> sink) {
             this.key = key;
@@ -267,9 +272,10 @@ final class ReplicaWaitBatcher {
             }
         }
 
-        void completeIfPending(Consumer<MonoSink<ReplicaWaitOutcome>> signal) {
+        void completeIfPending(Consumer<MonoSink<ReplicaWaitOutcome>> unlessAcknowledged) {
             if (tryRemove()) {
-                Steps.run(() -> signal.accept(sink));
+                ReplicaWaitOutcome known = acknowledgement;
+                Steps.run(known == null ? () -> unlessAcknowledged.accept(sink) : () -> sink.success(known));
             }
         }
 
