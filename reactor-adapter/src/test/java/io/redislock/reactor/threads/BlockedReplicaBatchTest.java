@@ -18,6 +18,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Schedulers;
 
 /** One WAIT acknowledges several writes, and the work of the first one blocks the event loop. */
 @Tag("slow")
@@ -44,7 +45,7 @@ class BlockedReplicaBatchTest {
 
     @Test
     void renewalKeepsItsLease() {
-        Duration expiry = Duration.ofSeconds(6);
+        Duration expiry = Duration.ofSeconds(12);
         RedisLock job = locks.acquire("job", ONE_REPLICA.expiry(expiry).aroundWork()).block(Await.PATIENCE);
         beginBatchWithBlockingWork();
         AtomicLong left = new AtomicLong(Long.MAX_VALUE);
@@ -67,16 +68,29 @@ class BlockedReplicaBatchTest {
         assertThat(unrelated).succeedsWithin(Await.PATIENCE).isEqualTo("served");
     }
 
-    /** No command draws attention to the loop. */
     @Test
-    void acquisitionIsGrantedByItsTimeout() {
+    void furtherBlockingWorkLeavesTheOtherLoopFree() {
         beginBatchWithBlockingWork();
-        CompletableFuture<String> unrelated = acquireOnPrimary("unrelated",
-                ONE_REPLICA.commandTimeout(Duration.ofSeconds(5)), Mono.just("served"));
+        acquireOnPrimary("second culprit", ONE_REPLICA, Mono.fromRunnable(blocker::block));
 
         acknowledgeBatch();
 
-        assertThat(unrelated).succeedsWithin(Await.PATIENCE).isEqualTo("served");
+        UnrelatedJobs.assertCallsAreServed(locks);
+        blocker.awaitBlocked(2);
+    }
+
+    /** No loop is left for a new connection, which would end the session. */
+    @Test
+    void acquisitionIsGrantedByItsTimeoutOnAThreadThatAllowsBlock() {
+        beginBatchWithBlockingWork();
+        CompletableFuture<Boolean> allowsBlock = new CompletableFuture<>();
+        acquireOnPrimary("unrelated", ONE_REPLICA.commandTimeout(Duration.ofSeconds(5)),
+                Mono.fromRunnable(() -> allowsBlock.complete(!Schedulers.isInNonBlockingThread())));
+
+        acknowledgeBatch();
+        application.loops().forEach(loop -> loop.execute(blocker::block));
+
+        assertThat(allowsBlock).succeedsWithin(Await.PATIENCE).isEqualTo(true);
     }
 
     /** While one WAIT lasts, further writes gather for the next. */

@@ -67,6 +67,11 @@ public final class LibraryThreads implements InlineOrOffloadExecutor {
         return INSTANCE.connectScheduler;
     }
 
+    /** Runs code that a blocked event loop was to run. It may call {@code block()}, as it could there. */
+    public static void runInPlaceOfEventLoop(Runnable code) {
+        INSTANCE.overflowPool.execute(code);
+    }
+
     @Override
     public boolean tryRunOnCurrentThread(String key, Runnable code) {
         return !isOnTimerThread() && EventLoopBudget.tryRunWithinBudget(key, code);

@@ -12,6 +12,7 @@ import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.store.ReplicaWaitOutcome;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.thread.AsyncLogger;
+import io.redislock.reactor.internal.thread.LibraryThreads;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.TimeSource;
@@ -40,7 +41,8 @@ import reactor.core.publisher.MonoSink;
  * cannot fix, such as a denial of WAIT, they all fail with a {@link StoreFailure}.
  *
  * <p>The writes of a batch are signalled in turn, and the work of one may block the event loop. So an acknowledged
- * write stays pending until its turn. If its timeout or the end of the session comes first, that signals its success.
+ * write stays pending until its turn. If its timeout or the end of the session comes first, it succeeds on an overflow
+ * thread, where its own work may block too.
  */
 final class ReplicaWaitBatcher {
 
@@ -176,7 +178,11 @@ final class ReplicaWaitBatcher {
         ReplicaWaitOutcome outcome = noReplica ? ReplicaWaitOutcome.NO_REPLICA : ReplicaWaitOutcome.ACKNOWLEDGED;
         succeeded.forEach(write -> write.acknowledgement = outcome);
         sendMarkerAndAwaitReplicas(0, false);
-        succeeded.forEach(write -> write.completeIfPending(sink -> sink.success(outcome)));
+        for (PendingWrite write : succeeded) {
+            if (write.tryRemove()) {
+                write.succeed(outcome);
+            }
+        }
     }
 
     private Throwable mapMarkerError(RedisCommandExecutionException error, boolean inAnySlot) {
@@ -272,10 +278,19 @@ final class ReplicaWaitBatcher {
             }
         }
 
+        void succeed(ReplicaWaitOutcome outcome) {
+            Steps.run(() -> sink.success(outcome));
+        }
+
         void completeIfPending(Consumer<MonoSink<ReplicaWaitOutcome>> unlessAcknowledged) {
-            if (tryRemove()) {
-                ReplicaWaitOutcome known = acknowledgement;
-                Steps.run(known == null ? () -> unlessAcknowledged.accept(sink) : () -> sink.success(known));
+            if (!tryRemove()) {
+                return;
+            }
+            ReplicaWaitOutcome known = acknowledgement;
+            if (known == null) {
+                Steps.run(() -> unlessAcknowledged.accept(sink));
+            } else {
+                LibraryThreads.runInPlaceOfEventLoop(() -> succeed(known));
             }
         }
 
