@@ -268,6 +268,21 @@ class FinishingWorkTest extends DeadlineFixture {
         });
     }
 
+    @Test
+    void rollbackGivesAStatementOfLostWorkAHeadStart() {
+        capturedDelay = Duration.ofMillis(50);
+        run(() -> {
+            startAndTimeOut(Owner.OUTSIDE_ANY_LOCK, finishing(work), soldOut());
+            locks.revoke(ITEM).block(PATIENCE);
+            assertNoRollbackYet();
+
+            Await.until("the rollback", () -> {
+                deadlines.forEach(Runnable::run);
+                return history().equals("begin rollback");
+            });
+        });
+    }
+
     @ParameterizedTest
     @EnumSource(names = {"UNDER_A_LOCK", "OPERATOR_UNDER_A_LOCK"})
     void lossOfTheEnclosingLockTurnsAWaitingCommitIntoARollback(Owner owner) {

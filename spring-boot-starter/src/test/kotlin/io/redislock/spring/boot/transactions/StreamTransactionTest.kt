@@ -1,8 +1,10 @@
 package io.redislock.spring.boot.transactions
 
+import io.r2dbc.spi.ConnectionFactory
 import io.redislock.spring.boot.Contexts
 import io.redislock.testsupport.Await
 import io.redislock.testsupport.RedisServer
+import java.time.Duration
 import java.util.UUID
 import java.util.concurrent.CompletableFuture
 import java.util.concurrent.CopyOnWriteArrayList
@@ -20,6 +22,7 @@ import org.junit.jupiter.api.Test
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.EnumSource
 import org.junit.jupiter.params.provider.MethodSource
+import org.springframework.beans.factory.config.BeanDefinitionCustomizer
 import org.springframework.r2dbc.connection.R2dbcTransactionManager
 import org.springframework.transaction.TransactionDefinition
 import org.springframework.transaction.reactive.ReactiveResourceSynchronization
@@ -50,11 +53,15 @@ internal class StreamTransactionTest {
     )
     private val gate = Sinks.empty<Void>()
     private val timeout = Sinks.empty<Void>()
+    private val workBegun = Sinks.empty<Void>()
+    private val streamEnded = Sinks.empty<Void>()
+    private val untilWorkBegins = Flux.just(1).concatWith(workBegun.asMono().then(Mono.empty()))
     private val endless = write(1).thenMany(Flux.just(1)).concatWith(Mono.never())
     private lateinit var plain: CallTreeMethods
     private lateinit var required: CallTreeMethods
     private lateinit var notSupported: CallTreeMethods
     private lateinit var requiresNew: CallTreeMethods
+    private lateinit var otherManager: CallTreeMethods
 
     @AfterEach
     fun closeDatabase() = database.close()
@@ -119,6 +126,55 @@ internal class StreamTransactionTest {
         assertThat(start(Caller.UNDER_A_LOCK, consumed.then(open(gate)))).failsWithin(Await.PATIENCE)
             .withThrowableThat().withMessageContaining("Collect the stream")
         assertCommitted()
+    }
+
+    @ParameterizedTest
+    @MethodSource("consumers")
+    fun callerWaitsForFinishingWorkThatOutlastsTheStream(caller: Caller, autoCommits: Boolean) = inApplication {
+        val rows = (if (autoCommits) notSupported else requiresNew).lockedFlux("stream", untilWorkBegins)
+        val body = consumeUntilTimeout(rows.concatWith(open(streamEnded).then(Mono.empty()))).then(fail())
+        val transaction = operator.transactional(body)
+        val call = observe(if (caller == Caller.UNDER_A_LOCK) plain.lockedMono("caller", transaction) else transaction)
+
+        assertThat(call).failsWithin(Await.PATIENCE)
+        assertWorkIsRolledBackIn(1)
+    }
+
+    @Test
+    fun callerWaitsForSuchWorkInATransactionOfAnotherManager() = inApplication {
+        val rows = otherManager.flux(untilWorkBegins).concatWith(open(streamEnded).then(Mono.empty()))
+        val body = consumeUntilTimeout(rows, otherManager::mono).then(fail())
+
+        assertThat(observe(plain.lockedMono("caller", operator.transactional(body)))).failsWithin(Await.PATIENCE)
+        assertWorkIsRolledBackIn(1)
+    }
+
+    @Test
+    fun enclosingStreamWaitsForFinishingWorkThatOutlastsTheOneItHasPassedOn() = inApplication {
+        val rows = requiresNew.flux(requiresNew.flux(untilWorkBegins).concatWith(open(streamEnded).then(Mono.never())))
+
+        assertThat(start(Caller.UNDER_A_LOCK, consumeUntilTimeout(rows))).failsWithin(Await.PATIENCE)
+            .withThrowableThat().withMessageContaining("Collect the stream")
+        assertWorkIsRolledBackIn(2)
+    }
+
+    @Test
+    fun cancelFailsTheCommitIfTheStreamHasBegunToPassAnotherOnDuringTheWork() = inApplication {
+        val passedOn = requiresNew.flux(Flux.just(2).concatWith(open(timeout).then(Mono.never())))
+        val work = plain.finishingMono("work", open(workBegun).then(gate.asMono()).thenReturn(0))
+        val consumed = requiresNew.flux(untilWorkBegins.concatWith(passedOn)).filter { it == 1 }.flatMap { work }
+
+        assertThat(start(Caller.UNDER_A_LOCK, consumed.timeoutTo(Flux.empty()).then(open(gate))))
+            .failsWithin(Await.PATIENCE).withThrowableThat().withMessageContaining("Collect the stream")
+    }
+
+    @Test
+    fun consumerSharesTheCallbacksOfAStreamThatWasSuspended() = inApplication {
+        val rows = requiresNew.flux(operator.transactional(write(1)).thenMany(untilWorkBegins))
+
+        assertThat(start(Caller.UNDER_A_LOCK, rows.concatMap { register("consumer").then(open(workBegun)) }.then()))
+            .succeedsWithin(Await.PATIENCE)
+        assertThat(history).containsSubsequence("consumer commits", "COMMIT of transaction 2", "consumer: 0")
     }
 
     @Test
@@ -262,9 +318,12 @@ internal class StreamTransactionTest {
     }
 
     private fun inApplication(test: () -> Unit) {
+        val primary = BeanDefinitionCustomizer { it.isPrimary = true }
         Contexts.on(RedisServer.shared()).withPropertyValues("redislock.key-prefix=${UUID.randomUUID()}:")
             .withUserConfiguration(TransactionFixture.DefaultOrder::class.java)
-            .withBean("first", R2dbcTransactionManager::class.java, database)
+            .withBean("first", R2dbcTransactionManager::class.java, { R2dbcTransactionManager(database) }, primary)
+            .withBean("second", R2dbcTransactionManager::class.java, object : ConnectionFactory by database {})
+            .withBean(TransactionKind.SecondRequiresNew::class.java)
             .withBean(TransactionKind.NotSupported::class.java)
             .withBean(CallTreeMethods.WithoutTransaction::class.java)
             .withBean(CallTreeMethods.Required::class.java)
@@ -275,13 +334,30 @@ internal class StreamTransactionTest {
                 required = bean("Required")
                 requiresNew = bean("RequiresNew")
                 notSupported = beans.getBean("transactionKind.NotSupported") as CallTreeMethods
+                otherManager = beans.getBean("transactionKind.SecondRequiresNew") as CallTreeMethods
                 test()
             }
     }
 
     private fun start(caller: Caller, body: Mono<Void>): CompletableFuture<*> = body.thenReturn(0)
         .let { if (caller == Caller.UNDER_A_LOCK) required.lockedMono("caller", it) else required.mono(it) }
-        .contextWrite { it.put(ObservedDatabase.Borrowed::class.java, connections) }.toFuture()
+        .let(::observe)
+
+    private fun observe(call: Mono<Int>): CompletableFuture<*> =
+        call.contextWrite { it.put(ObservedDatabase.Borrowed::class.java, connections) }.toFuture()
+
+    /** The timeout comes between the work's two writes. Its pause lets a rollback that does not wait go first. */
+    private fun consumeUntilTimeout(rows: Flux<Int>, around: (Mono<Int>) -> Mono<Int> = { it }): Mono<Void> {
+        val work = open(workBegun).then(streamEnded.asMono()).then(write(1)).then(open(timeout))
+            .then(Mono.delay(Duration.ofMillis(150))).then(write(2)).thenReturn(0)
+        return rows.flatMap { around(plain.finishingMono("work", work)) }.timeoutTo(Flux.empty()).then()
+    }
+
+    private fun assertWorkIsRolledBackIn(transaction: Int) {
+        awaitCommand("(0, 2)")
+        assertThat(listOf(transactionOf(1), transactionOf(2))).containsOnly(transaction)
+        assertCommitted()
+    }
 
     /** The stream takes a lock unless its caller has one. */
     private fun stream(caller: Caller, shape: Shape, body: Flux<Int>): Flux<Int> = when {

@@ -27,6 +27,9 @@ public final class EnclosingTransactions {
         // Work can still use a suspended transaction's connection, if the inner one belongs to another manager.
         List<Set<TransactionSynchronization>> enclosing = GuardedTransaction.findCallbacksOfCallers(acquisition);
         Set<TransactionSynchronization> current = transaction.getSynchronizations();
+        // A stream does not wait for its consumer, so the work can outlast a loan.
+        List.copyOf(enclosing).forEach(callers -> enclosing.addAll(TransactionLoan.findCallbacksBehind(callers)));
+        enclosing.addAll(TransactionLoan.findCallbacksBehind(current));
         if (current != null && transaction.isActualTransactionActive()) {
             enclosing.add(current);
         }

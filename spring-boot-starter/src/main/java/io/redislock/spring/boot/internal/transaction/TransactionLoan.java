@@ -5,9 +5,11 @@ import io.redislock.reactor.internal.work.WorkTracker;
 import io.redislock.spring.boot.internal.transaction.TransactionState.Role;
 import java.util.AbstractSet;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Deque;
 import java.util.Iterator;
 import java.util.LinkedHashSet;
+import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.function.Function;
@@ -78,6 +80,21 @@ final class TransactionLoan {
         synchronized (context) {
             return TransactionState.of(context);
         }
+    }
+
+    /** Returns the callbacks of the transactions that a borrower of these goes on in, as its loans end. */
+    static List<Set<TransactionSynchronization>> findCallbacksBehind(
+            @Nullable Set<TransactionSynchronization> callbacks) {
+        List<Set<TransactionSynchronization>> found = new ArrayList<>();
+        while (callbacks instanceof BorrowedCallbacks borrowed) {
+            found.addAll(findCallbacksBehind(borrowed.shared));
+            TransactionState own = borrowed.stateBeforeLoan();
+            callbacks = own.callbacks();
+            if (callbacks != null && own.actual()) {
+                found.add(callbacks);
+            }
+        }
+        return found;
     }
 
     private static @Nullable TransactionLoan find(TransactionContext context, Role role) {
@@ -204,6 +221,12 @@ final class TransactionLoan {
             this.shared = shared;
         }
 
+        TransactionState stateBeforeLoan() {
+            synchronized (borrower) {
+                return borrowersOwn;
+            }
+        }
+
         /**
          * R2DBC adds a callback as it binds a connection to a database without a transaction. The stream may query that
          * database before its next element, and with a second connection, Spring would fail at the next suspension. So
@@ -234,7 +257,7 @@ final class TransactionLoan {
     private final class Watcher implements TransactionSynchronization, Ordered {
 
         private final Set<TransactionSynchronization> callbacks;
-        private final Set<TransactionSynchronization> borrowed;
+        private final BorrowedCallbacks borrowed;
 
         Watcher(Set<TransactionSynchronization> callbacks) {
             this.callbacks = callbacks;
@@ -315,9 +338,7 @@ final class TransactionLoan {
         }
 
         private Set<TransactionSynchronization> callersCallbacks() {
-            synchronized (borrower) {
-                return Objects.requireNonNullElse(borrowersOwn.callbacks(), Set.of());
-            }
+            return Objects.requireNonNullElse(borrowed.stateBeforeLoan().callbacks(), Set.of());
         }
 
         /** Spring releases the connection next, but a {@code Flow} signals its end only after its buffered elements. */
