@@ -7,6 +7,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.RedisServer;
 import java.time.Duration;
 import java.util.function.BiFunction;
@@ -136,6 +137,16 @@ class AccessErrorsTest {
 
             assertThatThrownBy(() -> locks.acquire(key).block(Await.PATIENCE))
                     .isInstanceOf(LockUnavailableException.class).hasMessageContaining("Lua scripts");
+        }
+    }
+
+    @Test
+    void addressOfASentinelIsSuspected() {
+        try (EmbeddedRedis primary = EmbeddedRedis.start();
+                EmbeddedRedis sentinel = EmbeddedRedis.start("sentinel monitor m 127.0.0.1 " + primary.port() + " 1")) {
+            ReactiveRedisLocks locks = FIXTURE.locks(builder -> builder.uri(RedisURI.create(sentinel.uri())));
+
+            assertThatThrownBy(() -> locks.query(key).block(Await.PATIENCE)).hasMessageContaining("may be a Sentinel");
         }
     }
 

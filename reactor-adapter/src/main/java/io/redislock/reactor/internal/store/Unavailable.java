@@ -12,7 +12,8 @@ public final class Unavailable {
 
     public static final String CLOSED = "these locks were closed";
     /** The advice that follows Redis's reply to an unknown command. */
-    public static final String NEEDS_SCRIPTS = ". Locks need Lua scripts, which this server does not run";
+    public static final String NEEDS_SCRIPTS = ". Locks need Lua scripts, which this server does not run. "
+            + "It may be a Sentinel: if so, configure it as one, with the name of its master";
 
     /** Marks the cause of a failure: the Redis user lacks a permission. */
     public interface Denied {
