@@ -19,11 +19,11 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.publisher.Mono;
 
-/** Connecting with a version of Lettuce that lacks one of the methods that Lettuce 7.9 deprecates. */
+/** Connecting with a version of Lettuce that lacks a method that 6.6 has added, or that 7.9 deprecates. */
 class UnsupportedLettuceTest {
 
     @ParameterizedTest
-    @ValueSource(strings = {"reactive", "getTraceContextLater"})
+    @ValueSource(strings = {"reactive", "getTraceContextLater", "getReplayFilter"})
     @SuppressWarnings("unchecked")
     void everyWayToConnectFailsAndNamesTheSupportedVersions(String missingMethod) throws Exception {
         ClassLoader loader = new LettuceWithout(missingMethod);

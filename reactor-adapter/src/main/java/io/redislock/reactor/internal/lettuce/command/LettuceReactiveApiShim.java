@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.lettuce.command;
 
+import io.lettuce.core.ClientOptions;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.api.reactive.RedisReactiveCommands;
 import io.lettuce.core.pubsub.StatefulRedisPubSubConnection;
@@ -19,8 +20,9 @@ public final class LettuceReactiveApiShim {
     private LettuceReactiveApiShim() {
     }
 
-    /** Throws a {@link LinkageError} if Lettuce lacks a method that this class calls. */
+    /** Throws a {@link LinkageError} if Lettuce is older than 6.6, or lacks a method that this class calls. */
     public static void verifyMethodsExist() {
+        LettuceReactiveApiShim.<ClientOptions>requireMethodLinks(ClientOptions::getReplayFilter);
         LettuceReactiveApiShim.<StatefulRedisConnection<?, ?>>requireMethodLinks(StatefulRedisConnection::reactive);
         LettuceReactiveApiShim.<StatefulRedisPubSubConnection<?, ?>>requireMethodLinks(
                 StatefulRedisPubSubConnection::reactive);
