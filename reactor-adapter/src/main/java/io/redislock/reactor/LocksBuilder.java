@@ -23,6 +23,7 @@ import io.redislock.reactor.internal.lettuce.cluster.OwnClusterConnections;
 import io.redislock.reactor.internal.lettuce.connection.ConnectAttempt;
 import io.redislock.reactor.internal.lettuce.connection.ConnectFailures;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.FirstConnect;
 import io.redislock.reactor.internal.lettuce.connection.OwnConnection;
 import io.redislock.reactor.internal.lettuce.connection.OwnConnections;
 import io.redislock.reactor.internal.store.LockStore;
@@ -236,9 +237,10 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedis
             ConnectFailures.requireSupportedLettuce();
             OwnConnection.warnOfRepeatedServers(all);
             return tokens();
-        }).flatMap(tokens -> {
-            List<Connections> connections =
-                    all.stream().map(own -> own.connectingLater(new TokenRedraw(tokens)::opened)).toList();
+        }).flatMap(tokens -> Mono.deferContextual(caller -> {
+            List<Connections> connections = all.stream()
+                    .map(own -> own.connectingLater(new TokenRedraw(tokens)::opened, FirstConnect.contextOf(caller)))
+                    .toList();
             LockStore store = new QuorumLockStore(connections.stream().<LockStore>map(LettuceLockStore::new).toList(),
                     TimeSource.SYSTEM);
             ReactiveRedisLocks made = locks(store, tokens, all.get(0));
@@ -246,12 +248,13 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedis
             LockKey unused = LockKey.of(keyPrefix, OwnConnection.UNUSED_KEY);
             Mono<Void> refused = TimeSource.SYSTEM.delay(CONNECTING_CHECK)
                     .mapNotNull(tick -> store.unreachable(unused, timeout)).repeat().next().flatMap(Mono::error);
-            return Mono.firstWithSignal(store.query(unused, timeout), refused)
+            return FirstConnect.step(Mono.just(made), unwanted -> unwanted.close().subscribe())
+                    .then(FirstConnect.step(Mono.firstWithSignal(store.query(unused, timeout), refused)))
                     .then(Mono.just(made))
                     .doOnNext(connected -> EvictionPolicyCheck.start(connections, unused.onTheWire()))
                     .onErrorResume(StoreFailure.class, failure -> made.close().then(Mono.error(
                             new RedisConnectionException(failure.getMessage(), failure.getCause()))));
-        });
+        }));
     }
 
     private OwnConnection independent(RedisClient client) {

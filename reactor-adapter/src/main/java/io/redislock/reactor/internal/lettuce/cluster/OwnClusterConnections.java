@@ -10,6 +10,7 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.lettuce.connection.ConnectAttempt;
 import io.redislock.reactor.internal.lettuce.connection.ConnectFailures;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.FirstConnect;
 import io.redislock.reactor.internal.lettuce.connection.OwnConnection;
 import io.redislock.reactor.internal.lettuce.connection.OwnConnections;
 import java.util.List;
@@ -49,7 +50,8 @@ public final class OwnClusterConnections extends OwnConnections {
         return ConnectAttempt.connectWithBlockingCall(cluster, ClusterTopologyReader.seedUrisOf(cluster).get(0),
                 this::partitions)
                 .map(partitions -> toMasters(partitions, opened))
-                .flatMap(made -> made.connect().thenReturn(made));
+                .as(created -> FirstConnect.step(created, made -> made.close().subscribe()))
+                .flatMap(made -> FirstConnect.step(made.connect()).thenReturn(made));
     }
 
     private ClusterConnections toMasters(Partitions partitions,

@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.lettuce.connection;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.lettuce.core.AbstractRedisClient;
+import io.lettuce.core.RedisChannelHandler;
 import io.lettuce.core.RedisConnectionException;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.api.StatefulConnection;
@@ -88,8 +89,9 @@ public final class ConnectAttempt<T> {
 
     static <T> Mono<T> connectWithTimeout(Duration limit, AbstractRedisClient client,
             Supplier<? extends CompletionStage<T>> connecting) {
-        return Mono.create(sink -> new ConnectAttempt<>(HiddenField.shutdownOf(client), limit, connecting, sink)
-                .start());
+        Mono<T> attempt = Mono.create(sink ->
+                new ConnectAttempt<>(HiddenField.shutdownOf(client), limit, connecting, sink).start());
+        return FirstConnect.step(attempt, ConnectAttempt::closeIfConnection);
     }
 
     /**
@@ -97,13 +99,13 @@ public final class ConnectAttempt<T> {
      * fails if the step throws anything, even an {@code Error}.
      */
     public static <T> Mono<T> runOnConnectThread(Callable<@Nullable T> step) {
-        return Mono.fromCallable(() -> {
+        return FirstConnect.step(Mono.fromCallable(() -> {
             try {
                 return step.call();
             } catch (Error fatal) {
                 throw ConnectFailures.toNonFatalException(fatal);
             }
-        }).subscribeOn(LibraryThreads.blockingTaskScheduler());
+        }).subscribeOn(LibraryThreads.blockingTaskScheduler()));
     }
 
     private void start() {
@@ -167,8 +169,16 @@ public final class ConnectAttempt<T> {
         // connections, which would then never be closed.
         if (trySettle(false)) {
             sink.success(result);
-        } else if (result instanceof StatefulConnection<?, ?> late) {
-            late.closeAsync();
+        } else {
+            closeIfConnection(result);
+        }
+    }
+
+    /** Lettuce warns if a connection is closed twice. */
+    private static void closeIfConnection(Object result) {
+        if (result instanceof StatefulConnection<?, ?> connection
+                && !(connection instanceof RedisChannelHandler<?, ?> handler && handler.isClosed())) {
+            connection.closeAsync();
         }
     }
 

@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.concurrent.TimeoutException;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Classifies and describes failures to connect. Lettuce says only "Unable to connect", and the real reason may be in a
@@ -28,31 +29,39 @@ public final class ConnectFailures {
         }
     }
 
+    private static final class WrongVersionException extends IllegalStateException {
+
+        WrongVersionException(String message, Throwable linkageError) {
+            super(message, linkageError);
+        }
+    }
+
     private ConnectFailures() {
     }
 
-    /**
-     * Without this check, the first call of a missing method would throw a {@code LinkageError} inside an operator.
-     * Reactor does not signal such errors, so the subscriber would wait for its connection forever.
-     */
+    /** Some of the methods are first called after connecting, where a {@code LinkageError} would reach no caller. */
     public static void requireSupportedLettuce() {
         try {
             LettuceReactiveApiShim.verifyMethodsExist();
         } catch (LinkageError missing) {
-            throw new IllegalStateException("This version of Lettuce is not supported: reactive-redis-lock needs "
+            throw new WrongVersionException("This version of Lettuce is not supported: reactive-redis-lock needs "
                     + "Lettuce 6.6 to 7.x. The cause is " + missing, missing);
         }
     }
 
     /** Reactor throws linkage and VM errors instead of signalling them, so the subscriber would wait forever. */
     static Exception toNonFatalException(Throwable failure) {
-        Throwable linkage = withCausesAndSuppressed(failure, MAX_DEPTH).filter(LinkageError.class::isInstance)
-                .findFirst().orElse(null);
-        if (linkage != null) {
-            return new IllegalStateException("Lettuce cannot connect: " + linkage + ". Check that its dependencies "
-                    + "have the versions it needs. Lettuce 7 needs Netty 4.2; on Netty 4.1, use Lettuce 6.6", failure);
+        Throwable linkage = findLinkageError(failure);
+        if (linkage != null && !(failure instanceof WrongVersionException)) {
+            return new WrongVersionException("Lettuce cannot connect: " + linkage + ". Check that its dependencies "
+                    + "have the versions it needs. Lettuce 7 needs Netty 4.2; on Netty 4.1, use Lettuce 6.6", linkage);
         }
         return failure instanceof Exception plain ? plain : new IllegalStateException("Connecting has failed", failure);
+    }
+
+    static @Nullable Throwable findLinkageError(Throwable failure) {
+        return withCausesAndSuppressed(failure, MAX_DEPTH).filter(LinkageError.class::isInstance)
+                .findFirst().orElse(null);
     }
 
     static RedisConnectionException combine(List<Throwable> failures) {

@@ -77,7 +77,9 @@ final class OldPrimaryDisconnector {
     static Mono<PrimaryConnection> connectAndMonitor(RedisEndpointConnector endpoint,
             Mono<PrimaryConnection> connecting) {
         RemoteAddressTracker addresses = new RemoteAddressTracker();
-        return connecting.doFirst(() -> endpoint.client.addListener(addresses))
+        return FirstConnect.step(Mono.just(addresses), endpoint.client::removeListener)
+                .doOnNext(endpoint.client::addListener)
+                .then(connecting)
                 .doOnNext(server -> new OldPrimaryDisconnector(endpoint, server, addresses).startPolling())
                 .doOnError(failure -> endpoint.client.removeListener(addresses));
     }

@@ -25,6 +25,7 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.Exceptions;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
 
 /** One connection, to a Redis or to the primary of several. */
 public final class OwnConnection extends OwnConnections {
@@ -77,7 +78,8 @@ public final class OwnConnection extends OwnConnections {
                 ? endpoints.flatMap(only ->
                         OldPrimaryDisconnector.connectAndMonitor(only.get(0), connected))
                 : connected;
-        return watched.map(server -> new SingleServerConnections(server, beside(), subscriber(), unusedKey));
+        return FirstConnect.step(watched, server -> server.close().subscribe())
+                .map(server -> new SingleServerConnections(server, beside(), subscriber(), unusedKey));
     }
 
     /** The client has connected, so it has an address: in a field that is out of reach, or in a subclass. */
@@ -134,6 +136,7 @@ public final class OwnConnection extends OwnConnections {
         }
         return WriteProbe.requireWritable(LettuceReactiveApiShim.commandsOf(made), unusedKey)
                 .timeout(FIRST_PROBE, TimeSource.SYSTEM.timerScheduler())
+                .as(FirstConnect::step)
                 .thenReturn(made)
                 .onErrorResume(OwnConnection::isFromReplica, refusal -> primary().doOnNext(found -> made.closeAsync()))
                 .onErrorReturn(made);
@@ -168,7 +171,13 @@ public final class OwnConnection extends OwnConnections {
 
     /** Connects when the first command is sent. */
     public Connections connectingLater(Consumer<StatefulRedisConnection<String, String>> opened) {
-        Mono<StatefulRedisConnection<String, String>> another = primary().doOnNext(opened);
+        return connectingLater(opened, Context.empty());
+    }
+
+    /** The same, as a part of the {@link FirstConnect} in this context. */
+    public Connections connectingLater(Consumer<StatefulRedisConnection<String, String>> opened, Context context) {
+        Mono<StatefulRedisConnection<String, String>> another =
+                FirstConnect.step(primary()).doOnNext(opened).contextWrite(context);
         return new SingleServerConnections(new PrimaryConnection(another, client.getOptions()), another, subscriber(),
                 unusedKey);
     }

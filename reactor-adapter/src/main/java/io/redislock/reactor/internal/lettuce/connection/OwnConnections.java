@@ -73,7 +73,7 @@ public abstract class OwnConnections {
      */
     public static <T> Mono<T> forCaller(Consumer<? super T> closing, @Nullable Scheduler scheduler,
             Supplier<Mono<T>> opening) {
-        return RedisEndpointConnector.closeIfCancelled(closing, scheduler,
-                () -> new MonoLosslessPublishOn<>(opening.get(), TimeSource.SYSTEM.applicationCodeExecutor()));
+        return RedisEndpointConnector.closeIfCancelled(closing, scheduler, () -> new MonoLosslessPublishOn<>(
+                FirstConnect.run(opening, closing), TimeSource.SYSTEM.applicationCodeExecutor()));
     }
 }

@@ -111,7 +111,7 @@ public final class RedisEndpointConnector {
     }
 
     private Mono<StatefulRedisConnection<String, String>> openConnection(Duration limit) {
-        return sentinelRanking.rankSentinels(limit)
+        return FirstConnect.step(sentinelRanking.rankSentinels(limit))
                 .flatMap(ranked -> openConnection(copyUri(uri, ranked, limit)));
     }
 
@@ -126,7 +126,7 @@ public final class RedisEndpointConnector {
         return reply.timeout(limit, Mono.error(() ->
                 new RedisCommandTimeoutException(displayNameOf(uri) + " did not answer within " + limit.toMillis()
                         + " ms")),
-                TimeSource.SYSTEM.timerScheduler());
+                TimeSource.SYSTEM.timerScheduler()).as(FirstConnect::step);
     }
 
     /** {@code RedisURI.toString()} is not used, because it blocks until it has the credentials. */

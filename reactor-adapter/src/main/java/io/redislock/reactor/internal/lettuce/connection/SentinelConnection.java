@@ -118,7 +118,8 @@ final class SentinelConnection implements RedisConnectionStateListener {
                 .timeout(timeout,
                         Mono.error(() -> new TimeoutException("No answer within " + timeout.toMillis() + " ms")),
                         TimeSource.SYSTEM.timerScheduler())
-                .dematerialize();
+                .<T>dematerialize()
+                .as(FirstConnect::step);
     }
 
     /** The client's resolver is applied before DNS, because it may map the address to another. This may block. */

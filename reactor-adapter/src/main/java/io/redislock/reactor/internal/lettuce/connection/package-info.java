@@ -10,7 +10,7 @@
  *     {@link WriteProbe} checks that a server accepts writes. {@link Tracking} receives changes of keys.
  * <li>Connecting: {@link RedisEndpointConnector} opens connections to one URI, with a {@link ConnectAttempt} for each
  *     and within an {@link AdaptiveConnectTimeout}. {@link MovingNoticeRecorder} follows the maintenance
- *     notices of managed services.
+ *     notices of managed services. {@link FirstConnect} keeps a {@code LinkageError} from hanging the caller.
  * <li>Sentinel: {@link SentinelEpochRanking} chooses the Sentinel to believe when connecting.
  *     {@link OldPrimaryDisconnector} then polls each Sentinel over a {@link SentinelConnection}, and
  *     {@link OldPrimaryPolicy} decides when to leave the primary, whose address

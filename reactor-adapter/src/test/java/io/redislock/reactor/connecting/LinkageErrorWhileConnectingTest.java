@@ -1,0 +1,165 @@
+package io.redislock.reactor.connecting;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.lettuce.core.AbstractRedisClient;
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.SocketOptions;
+import io.lettuce.core.cluster.ClusterClientOptions;
+import io.lettuce.core.cluster.RedisClusterClient;
+import io.lettuce.core.protocol.RedisCommand;
+import io.lettuce.core.resource.ClientResources;
+import io.lettuce.core.resource.NettyCustomizer;
+import io.netty.bootstrap.Bootstrap;
+import io.netty.channel.Channel;
+import io.redislock.reactor.FencedWrites;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.internal.lettuce.ApplicationRedisClientSource;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.RedisCluster;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.MethodSource;
+import reactor.core.publisher.Mono;
+
+/** A method is missing that the check before connecting does not know of. */
+class LinkageErrorWhileConnectingTest {
+
+    enum Setup { OWN_ADDRESS, SEVERAL_ADDRESSES, SENTINEL, CLUSTER, REDLOCK, REPLACEABLE_CLIENT, FENCED_WRITES }
+
+    enum Stage { BEFORE_LETTUCE, IN_LETTUCE, CREATING_PRIMARY, ADOPTING_CONNECTION, CREATING_RESULT }
+
+    private static final EmbeddedRedis REDIS = EmbeddedRedis.start();
+    private static final EmbeddedRedis SENTINEL =
+            EmbeddedRedis.start("sentinel monitor main 127.0.0.1 " + REDIS.port() + " 1");
+    private static final RedisCluster CLUSTER = RedisCluster.start(1, 0);
+
+    private final LinkageError missing = new NoSuchMethodError("of another version");
+    private final List<Channel> channels = new CopyOnWriteArrayList<>();
+    private final List<AbstractRedisClient> clients = new ArrayList<>();
+    private final ClientResources resources = ClientResources.builder().nettyCustomizer(new NettyCustomizer() {
+        @Override
+        public void afterBootstrapInitialized(Bootstrap bootstrap) {
+            failAt(Stage.IN_LETTUCE, "lettuce");
+        }
+
+        @Override
+        public void afterChannelInitialized(Channel channel) {
+            channels.add(channel);
+        }
+    }).build();
+    private volatile Stage failingStage;
+
+    @AfterEach
+    void shutDown() {
+        clients.forEach(AbstractRedisClient::shutdown);
+        resources.shutdown();
+    }
+
+    @AfterAll
+    static void stopServers() {
+        SENTINEL.close();
+        REDIS.close();
+        CLUSTER.close();
+    }
+
+    static Stream<Arguments> cases() {
+        return Stream.of(Setup.values())
+                .flatMap(setup -> Stream.of(Stage.values()).map(stage -> Arguments.of(setup, stage)));
+    }
+
+    @ParameterizedTest
+    @MethodSource("cases")
+    void connectingFailsWithThatCauseAndLeavesNoConnection(Setup setup, Stage stage) {
+        Mono<?> connecting = connecting(setup);
+        failingStage = stage;
+
+        assertThat(connecting.toFuture()).failsWithin(Await.PATIENCE).withThrowableThat().havingCause()
+                .isInstanceOf(IllegalStateException.class).havingRootCause().isSameAs(missing);
+        Await.until("all connections are closed", () -> channels.stream().noneMatch(Channel::isOpen));
+    }
+
+    private Mono<?> connecting(Setup setup) {
+        RedisURI uri = RedisURI.create(REDIS.uri());
+        return switch (setup) {
+            case OWN_ADDRESS -> ReactiveRedisLocks.builder(client(uri)).connect();
+            case SEVERAL_ADDRESSES -> ReactiveRedisLocks.builder(client(uri)).uris(uri, uri).connect();
+            case SENTINEL -> ReactiveRedisLocks.builder(
+                    client(RedisURI.Builder.sentinel("127.0.0.1", SENTINEL.port(), "main").build())).connect();
+            case REDLOCK -> ReactiveRedisLocks.builder(List.of(client(uri), client(uri), client(uri))).connect();
+            case FENCED_WRITES -> FencedWrites.connect(client(uri), uri);
+            case REPLACEABLE_CLIENT -> {
+                RedisClient client = client(uri);
+                ReactiveRedisLocks.Builder builder = ReactiveRedisLocks.builder(client);
+                ((ApplicationRedisClientSource.ClientSourceSetter) builder)
+                        .useClientSource(new FixedSource(client, List.of()));
+                yield builder.connect();
+            }
+            case CLUSTER -> {
+                RedisClusterClient cluster = RedisClusterClient.create(resources, CLUSTER.uris().get(0));
+                clients.add(cluster);
+                cluster.setOptions(new FailingOptions());
+                cluster.getPartitions();
+                yield ReactiveRedisLocks.builder(cluster).connect();
+            }
+        };
+    }
+
+    private RedisClient client(RedisURI uri) {
+        RedisClient client = RedisClient.create(resources, uri);
+        clients.add(client);
+        client.setOptions(new FailingOptions());
+        return client;
+    }
+
+    private void failAt(Stage stage, String caller) {
+        if (stage == failingStage && new Throwable().getStackTrace()[2].getClassName().contains(caller)) {
+            throw missing;
+        }
+    }
+
+    private record FixedSource(AbstractRedisClient currentClient, List<RedisURI> uris)
+            implements ApplicationRedisClientSource {
+    }
+
+    @SuppressWarnings("serial")
+    private final class FailingOptions extends ClusterClientOptions {
+
+        FailingOptions() {
+            super(ClusterClientOptions.create());
+        }
+
+        @Override
+        public SocketOptions getSocketOptions() {
+            failAt(Stage.BEFORE_LETTUCE, "io.redislock");
+            return super.getSocketOptions();
+        }
+
+        @Override
+        public Predicate<RedisCommand<?, ?, ?>> getReplayFilter() {
+            failAt(Stage.CREATING_PRIMARY, "io.redislock");
+            return super.getReplayFilter();
+        }
+
+        @Override
+        public int getRequestQueueSize() {
+            failAt(Stage.ADOPTING_CONNECTION, "Outbox");
+            return super.getRequestQueueSize();
+        }
+
+        @Override
+        public boolean isPublishOnScheduler() {
+            failAt(Stage.CREATING_RESULT, "io.redislock");
+            return super.isPublishOnScheduler();
+        }
+    }
+}
