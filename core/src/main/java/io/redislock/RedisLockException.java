@@ -1,6 +1,9 @@
 package io.redislock;
 
 import io.redislock.internal.lease.WorkErrorMarker;
+import java.io.IOException;
+import java.io.ObjectInputStream;
+import java.io.ObjectOutputStream;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 
@@ -19,6 +22,8 @@ public sealed abstract class RedisLockException extends RuntimeException
     private static final long serialVersionUID = 1L;
 
     private final String key;
+    /** Carries the mark of {@link WorkErrorMarker} to a deserialized copy. */
+    private boolean fromWork;
 
     RedisLockException(String key, String message, @Nullable Throwable cause, boolean withStackTrace) {
         super(message, cause, true, withStackTrace);
@@ -52,5 +57,17 @@ public sealed abstract class RedisLockException extends RuntimeException
     /** {@return the key of the lock as the caller gave it, without a configured prefix} */
     public String key() {
         return key;
+    }
+
+    private void writeObject(ObjectOutputStream out) throws IOException {
+        fromWork = WorkErrorMarker.isFromWork(this);
+        out.defaultWriteObject();
+    }
+
+    private void readObject(ObjectInputStream in) throws IOException, ClassNotFoundException {
+        in.defaultReadObject();
+        if (fromWork) {
+            WorkErrorMarker.markAsFromWork(this);
+        }
     }
 }
