@@ -5,6 +5,7 @@ import java.lang.reflect.Modifier;
 import java.util.List;
 import java.util.stream.Stream;
 
+import kotlin.jvm.JvmInline;
 import org.springframework.core.KotlinDetector;
 import org.springframework.util.ReflectionUtils;
 
@@ -17,8 +18,9 @@ import org.springframework.util.ReflectionUtils;
  */
 record KotlinValueClassKeyInspector(Object box) {
 
+    /** Spring has a method for this, but not yet in Spring Boot 3.2.0. */
     static boolean isValueClass(Class<?> type) {
-        return KotlinDetector.isInlineClass(type);
+        return KotlinDetector.isKotlinType(type) && type.isAnnotationPresent(JvmInline.class);
     }
 
     /** A cheap first test, which looks for the parenthesis of Kotlin's generated {@code toString()}. */
