@@ -129,10 +129,11 @@
       <scope>test</scope>
     </dependency>
     <dependency>
+      <!-- For redislock.in-memory. -->
       <groupId>io.redislock</groupId>
       <artifactId>reactive-redis-lock-test</artifactId>
       <version>${project.version}</version>
-      <scope>test</scope>
+      <optional>true</optional>
     </dependency>
     <dependency>
       <groupId>org.testcontainers</groupId>

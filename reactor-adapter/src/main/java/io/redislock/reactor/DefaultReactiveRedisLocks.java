@@ -99,10 +99,16 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         table.watch(leases);
     }
 
-    /** For tests, on any store and by any clock. {@code InMemoryLocks}, in test-locks, calls this by reflection. */
+    /** For tests, on any store and by any clock. */
     DefaultReactiveRedisLocks(LockStore store, LeaseClock clock, LockOptions defaults, LockListener... listeners) {
         this(store, new OwnerTokens(new SecureRandom()), clock, null,
                 new LocksSettings("", defaults, List.of(listeners)));
+    }
+
+    /** {@code InMemoryLocks}, in test-locks, calls this by reflection. */
+    DefaultReactiveRedisLocks(LockStore store, LeaseClock clock, @Nullable Scheduler scheduler, LockOptions defaults) {
+        this(store, new OwnerTokens(new SecureRandom()), clock, scheduler,
+                new LocksSettings("", defaults, List.of(), scheduler));
     }
 
     @Override

@@ -37,7 +37,11 @@ record LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> 
     }
 
     LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> listeners) {
-        this(keyPrefix, defaults, listeners, null, DEFAULT_FENCING_RETENTION, Duration.ZERO, DEFAULT_CLOSE_TIMEOUT,
+        this(keyPrefix, defaults, listeners, null);
+    }
+
+    LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> listeners, @Nullable Scheduler scheduler) {
+        this(keyPrefix, defaults, listeners, scheduler, DEFAULT_FENCING_RETENTION, Duration.ZERO, DEFAULT_CLOSE_TIMEOUT,
                 null, "in-memory");
     }
 }

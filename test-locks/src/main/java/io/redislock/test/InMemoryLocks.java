@@ -1,6 +1,5 @@
 package io.redislock.test;
 
-import io.redislock.LockListener;
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.LeaseClock;
 import io.redislock.internal.protocol.WireText;
@@ -14,7 +13,9 @@ import java.lang.reflect.Constructor;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.function.Function;
+import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Scheduler;
 
 /**
  * Locks for unit tests: the real library, with a store in memory in place of Redis. Waiting, renewal, losses, errors
@@ -50,32 +51,44 @@ public final class InMemoryLocks extends ForwardingLocks {
 
     /** @param defaults the options of calls without options of their own */
     public InMemoryLocks(LockOptions defaults) {
-        this(new InMemoryTimeSource(), defaults);
+        this(new InMemoryTimeSource(), defaults, null);
     }
 
-    private InMemoryLocks(InMemoryTimeSource time, LockOptions defaults) {
+    /**
+     * Locks for work that may block.
+     *
+     * @param defaults the options of calls without options of their own
+     * @param scheduler where work starts and results are emitted, as with {@link ReactiveRedisLocks.Builder#scheduler}
+     */
+    public InMemoryLocks(LockOptions defaults, Scheduler scheduler) {
+        this(new InMemoryTimeSource(), defaults, Objects.requireNonNull(scheduler, "scheduler"));
+    }
+
+    private InMemoryLocks(InMemoryTimeSource time, LockOptions defaults, @Nullable Scheduler scheduler) {
         this(new InMemoryLockStore(time) {
             @Override
             public boolean pacesChecks() {
                 return false;
             }
-        }, time, defaults);
+        }, time, defaults, scheduler);
     }
 
-    private InMemoryLocks(InMemoryLockStore store, InMemoryTimeSource time, LockOptions defaults) {
-        super(on(store, time, Objects.requireNonNull(defaults, "defaults")));
+    private InMemoryLocks(InMemoryLockStore store, InMemoryTimeSource time, LockOptions defaults,
+            @Nullable Scheduler scheduler) {
+        super(on(store, time, Objects.requireNonNull(defaults, "defaults"), scheduler));
         this.store = store;
         this.time = time;
         store.watching(true);
     }
 
     /** By reflection, because a public way to make locks on any store would be one more thing for users to learn. */
-    private static ReactiveRedisLocks on(LockStore store, LeaseClock clock, LockOptions defaults) {
+    private static ReactiveRedisLocks on(LockStore store, LeaseClock clock, LockOptions defaults,
+            @Nullable Scheduler scheduler) {
         try {
             Constructor<?> constructor = Class.forName("io.redislock.reactor.DefaultReactiveRedisLocks")
-                    .getDeclaredConstructor(LockStore.class, LeaseClock.class, LockOptions.class, LockListener[].class);
+                    .getDeclaredConstructor(LockStore.class, LeaseClock.class, Scheduler.class, LockOptions.class);
             constructor.setAccessible(true);
-            return (ReactiveRedisLocks) constructor.newInstance(store, clock, defaults, new LockListener[0]);
+            return (ReactiveRedisLocks) constructor.newInstance(store, clock, scheduler, defaults);
         } catch (ReflectiveOperationException another) {
             throw new IllegalStateException("reactive-redis-lock-test and reactive-redis-lock-reactor must have the "
                     + "same version", another);

@@ -47,6 +47,13 @@ abstract class BooleanPropertyCondition extends SpringBootCondition {
         }
     }
 
+    static final class InMemory extends BooleanPropertyCondition {
+
+        InMemory() {
+            super("redislock.in-memory", "false");
+        }
+    }
+
     static final class RevokeEndpointEnabled extends BooleanPropertyCondition {
 
         RevokeEndpointEnabled() {

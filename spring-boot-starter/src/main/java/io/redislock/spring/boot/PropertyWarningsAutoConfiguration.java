@@ -4,6 +4,8 @@ import io.lettuce.core.resource.ClientResources;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.internal.connection.CommandObservationPredicate;
+import io.redislock.spring.boot.internal.connection.ConnectionProperties;
+import io.redislock.spring.boot.internal.connection.LocksLifecycle;
 import io.redislock.spring.boot.internal.properties.BooleanForNumberErrorRewriter;
 import io.redislock.spring.boot.internal.properties.PropertyNameWarnings;
 import io.redislock.spring.boot.internal.properties.PropertyValueWarnings;
@@ -15,6 +17,7 @@ import java.util.Objects;
 import java.util.Optional;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
+import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.InitializingBean;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanDefinition;
@@ -40,10 +43,13 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
 
     private final Environment environment;
     private final ObjectProvider<RedisLockProperties> properties;
+    private final BeanFactory beans;
 
-    PropertyWarningsAutoConfiguration(Environment environment, ObjectProvider<RedisLockProperties> properties) {
+    PropertyWarningsAutoConfiguration(Environment environment, ObjectProvider<RedisLockProperties> properties,
+            BeanFactory beans) {
         this.environment = environment;
         this.properties = properties;
+        this.beans = beans;
     }
 
     /**
@@ -63,7 +69,8 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
             LOG.warn("Locks are disabled by redislock.enabled: @Locked methods run without a lock.");
             return;
         }
-        List<ConfigurationPropertyName> known = new ArrayList<>();
+        warnIfUrlUnused();
+        List<ConfigurationPropertyName> known = new ArrayList<>(ConnectionProperties.NAMES);
         List<ConfigurationPropertyName> lists = new ArrayList<>();
         // The property names are read from the record's constructor, because a native image registers the constructor
         // for reflection, but not the record's components.
@@ -89,14 +96,25 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
         new PropertyNameWarnings(environment, known, lists).warnOfIgnoredProperties();
     }
 
+    private void warnIfUrlUnused() {
+        if (new ConnectionProperties(environment).isAnySet() && !beans.containsBean(LocksLifecycle.BEAN_NAME)
+                && !beans.containsBean(InMemoryLocksConfiguration.BEAN_NAME)) {
+            LOG.warn("redislock.connection.url is unused: it applies only to the starter's ReactiveRedisLocks bean, "
+                    + "and not to one that the application defines.");
+        }
+    }
+
     @Configuration(proxyBeanMethods = false)
     @ConditionalOnClass({LettuceConnectionFactory.class, ClientResources.class})
     @Lazy(false)
     static class CommandTracing {
 
         CommandTracing(ObjectProvider<CommandObservationPredicate> observations,
-                ConfigurableListableBeanFactory beans,
+                ConfigurableListableBeanFactory beans, Environment environment,
                 ObjectProvider<LettuceConnectionFactory> factory, ObjectProvider<ClientResources> resources) {
+            if (new ConnectionProperties(environment).isAnySet()) {
+                return; // The client for the URL traces nothing.
+            }
             // If the application uses another Redis client than Lettuce, there is no LettuceConnectionFactory, and the
             // locks use the ClientResources bean.
             observations.ifAvailable(commands ->

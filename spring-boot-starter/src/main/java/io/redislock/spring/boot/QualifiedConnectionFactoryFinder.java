@@ -69,7 +69,7 @@ final class QualifiedConnectionFactoryFinder {
      * Returns the names of the beans that are annotated with {@link RedisLockConnectionFactory}, without creating any
      * bean. The parent context is searched only if this context has no such bean.
      */
-    private static List<String> findQualifiedBeanNames(ConfigurableListableBeanFactory beans) {
+    static List<String> findQualifiedBeanNames(ConfigurableListableBeanFactory beans) {
         List<String> names = Arrays.stream(beans.getBeanNamesForType(Object.class, true, false))
                 .map(BeanFactoryUtils::transformedBeanName)
                 .filter(name -> hasQualifier(beans, name))

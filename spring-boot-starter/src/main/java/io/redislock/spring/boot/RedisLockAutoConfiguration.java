@@ -4,12 +4,13 @@ import io.redislock.reactor.internal.inspection.DefaultInstanceName;
 import io.redislock.spring.boot.internal.cache.CacheLoadCoordinator;
 import io.redislock.spring.boot.internal.cache.SingleFlightCachePostProcessor;
 import io.redislock.spring.boot.internal.connection.CommandObservationPredicate;
+import io.redislock.spring.boot.internal.connection.ConnectionProperties;
 import io.redislock.spring.boot.internal.connection.IgnoredReplicasWarning;
 import io.redislock.spring.boot.internal.connection.ShutdownOrderRegistrar;
 import io.redislock.spring.boot.internal.connection.TaskAwaitTerminationReader;
+import io.redislock.spring.boot.internal.connection.UrlSource;
 import java.util.List;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.Set;
 
 import io.lettuce.core.RedisClient;
@@ -19,10 +20,10 @@ import io.redislock.LockListener;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.micrometer.MicrometerLockListener;
 import io.redislock.reactor.micrometer.ObservedLocks;
-import io.redislock.spring.boot.internal.connection.LettuceSource;
+import io.redislock.spring.boot.internal.LocksNotStartedException;
 import io.redislock.spring.boot.internal.connection.LocksConnection;
 import io.redislock.spring.boot.internal.connection.LocksLifecycle;
-import io.redislock.spring.boot.internal.connection.OwnLettuce;
+import io.redislock.spring.boot.internal.connection.RedisSource;
 import io.redislock.spring.boot.internal.connection.SpringRedisLocks;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.ObjectProvider;
@@ -30,7 +31,6 @@ import org.springframework.beans.factory.config.BeanDefinition;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.LazyInitializationExcludeFilter;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
-import org.springframework.boot.autoconfigure.condition.AnyNestedCondition;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnSingleCandidate;
@@ -41,16 +41,15 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Conditional;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
-import org.springframework.context.annotation.ImportRuntimeHints;
 import org.springframework.context.annotation.Role;
 import org.springframework.context.support.GenericApplicationContext;
 import org.springframework.core.env.Environment;
-import org.springframework.data.redis.connection.RedisConnectionFactory;
-import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
+import org.springframework.util.ClassUtils;
 
 /**
- * Makes a {@link ReactiveRedisLocks} bean, unless there is one already. The locks are on the Redis of the
- * {@link RedisLockConnectionFactory}, or else on the one that the application is connected to.
+ * Makes a {@link ReactiveRedisLocks} bean, unless there is one already. The locks are on the Redis of
+ * {@code redislock.connection.url} or of the {@link RedisLockConnectionFactory}, or else on the one that the application
+ * is connected to. With {@code redislock.in-memory}, which is for tests, they use no Redis.
  *
  * <p>The application's {@link LockListener} beans get the events of the locks, in their order. So does Micrometer where
  * there is a meter registry. Where there is an observation registry, waiting and holding are observed. The locks are
@@ -62,11 +61,13 @@ import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactor
     "org.springframework.boot.autoconfigure.data.redis.RedisAutoConfiguration", // before Boot 4
     "org.springframework.boot.actuate.autoconfigure.metrics.CompositeMeterRegistryAutoConfiguration"
 })
-@ConditionalOnClass({LettuceConnectionFactory.class, RedisClient.class})
-@Conditional(BooleanPropertyCondition.LocksEnabled.class)
+@ConditionalOnClass(RedisClient.class)
+@Conditional({BooleanPropertyCondition.LocksEnabled.class, StoreConditions.AnyStorePossible.class})
 @EnableConfigurationProperties(RedisLockProperties.class)
-@Import(LockedAutoConfiguration.class) // for a test that imports this class alone
-@ImportRuntimeHints(LettuceSource.Hints.class)
+@Import({
+    InMemoryLocksConfiguration.class,
+    LockedAutoConfiguration.class // for a test that imports this class alone
+})
 public class RedisLockAutoConfiguration {
 
     @Bean
@@ -78,8 +79,14 @@ public class RedisLockAutoConfiguration {
     @Bean
     static SingleFlightCachePostProcessor redisLockSingleFlightCaches(Environment environment,
             ObjectProvider<ReactiveRedisLocks> locks, ObjectProvider<RedisLockProperties> properties) {
-        return new SingleFlightCachePostProcessor(Binder.get(environment)
-                .bind("redislock.single-flight-caches", Bindable.setOf(String.class)).orElseGet(Set::of),
+        Set<String> names = Binder.get(environment)
+                .bind("redislock.single-flight-caches", Bindable.setOf(String.class)).orElseGet(Set::of);
+        if (!names.isEmpty() && !ClassUtils.isPresent(SpringDataRedisLookup.REQUIRED_CLASS,
+                RedisLockAutoConfiguration.class.getClassLoader())) {
+            throw new LocksNotStartedException("redislock.single-flight-caches needs Spring Data Redis.",
+                    "Remove the property: it is for caches that instances share in Redis.", null);
+        }
+        return new SingleFlightCachePostProcessor(names,
                 new CacheLoadCoordinator(locks, () -> properties.getObject().cacheOptions()));
     }
 
@@ -98,23 +105,18 @@ public class RedisLockAutoConfiguration {
 
     /** Not a {@code @Configuration}, which a component scan would pick up before there is a connection factory. */
     @ConditionalOnMissingBean(ReactiveRedisLocks.class)
-    @Conditional(OnConnectionFactory.class)
+    @Conditional({StoreConditions.NotInMemory.class, StoreConditions.RedisKnown.class})
+    @Import(SpringDataRedisLookup.class)
     static class Locks {
 
-        private static final String BEAN_NAME = "reactiveRedisLocks";
+        static final String BEAN_NAME = "reactiveRedisLocks";
 
         @Bean(BEAN_NAME)
-        ReactiveRedisLocks reactiveRedisLocks(ObjectProvider<RedisConnectionFactory> connectionFactory,
+        ReactiveRedisLocks reactiveRedisLocks(ObjectProvider<SpringDataRedisLookup> springData,
                 RedisLockProperties properties, ObjectProvider<LockListener> lockListeners,
                 ObjectProvider<ObservationRegistry> observations, LocksLifecycle lifecycle,
                 GenericApplicationContext application) {
-            Optional<LettuceConnectionFactory> qualified =
-                    QualifiedConnectionFactoryFinder.findIn(application.getBeanFactory());
-            RedisConnectionFactory factory = qualified.isPresent() ? qualified.get() : connectionFactory.getObject();
-            ShutdownOrderRegistrar.registerDependencyOnFactory(application.getBeanFactory(), factory);
-            LettuceSource redis = qualified.map(LettuceSource::ofLocksAlone)
-                    .orElseGet(() -> LettuceSource.ofApplication(factory instanceof LettuceConnectionFactory lettuce
-                            ? lettuce : OwnLettuce.connectionFactory(application)));
+            RedisSource redis = chooseSource(springData.getIfAvailable(), application);
             List<LockListener> listeners = lockListeners.orderedStream().toList();
             Environment environment = application.getEnvironment();
             String defaultName = DefaultInstanceName.forApplication(environment.getProperty("spring.application.name"));
@@ -133,6 +135,22 @@ public class RedisLockAutoConfiguration {
             return bean;
         }
 
+        /** Conditions could not choose, because ahead-of-time processing would miss a URL that is set later. */
+        private static RedisSource chooseSource(@Nullable SpringDataRedisLookup springData,
+                GenericApplicationContext application) {
+            ConnectionProperties connection = new ConnectionProperties(application.getEnvironment());
+            if (springData != null && !connection.isAnySet()) {
+                return springData.findSource(application);
+            }
+            List<String> qualified =
+                    QualifiedConnectionFactoryFinder.findQualifiedBeanNames(application.getBeanFactory());
+            if (!qualified.isEmpty()) {
+                throw new LocksNotStartedException("Both redislock.connection and the bean '" + qualified.get(0)
+                        + "' with @RedisLockConnectionFactory name a Redis for the locks.", "Remove one of them.", null);
+            }
+            return new UrlSource(connection);
+        }
+
         private static ReactiveRedisLocks observed(ReactiveRedisLocks locks, @Nullable ObservationRegistry registry) {
             return registry == null ? locks : new ObservedLocks(locks, registry);
         }
@@ -147,22 +165,6 @@ public class RedisLockAutoConfiguration {
         @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
         static ShutdownOrderRegistrar redisLockStopOrder(ConfigurableListableBeanFactory beans) {
             return new ShutdownOrderRegistrar(beans, BEAN_NAME);
-        }
-    }
-
-    /** Matches if it is clear which connection factory the locks should use. */
-    static class OnConnectionFactory extends AnyNestedCondition {
-
-        OnConnectionFactory() {
-            super(ConfigurationPhase.REGISTER_BEAN);
-        }
-
-        @ConditionalOnSingleCandidate(RedisConnectionFactory.class)
-        static class SingleOrPrimary {
-        }
-
-        @Conditional(QualifiedConnectionFactoryFinder.ExistsCondition.class)
-        static class Qualified {
         }
     }
 

@@ -18,6 +18,7 @@ import reactor.core.scheduler.Schedulers;
  * repeated in {@code additional-spring-configuration-metadata.json}, and a test compares the two.
  *
  * @param enabled Whether there is a ReactiveRedisLocks bean.
+ * @param inMemory Whether the locks are InMemoryLocks, which do not exclude other processes. For tests only.
  * @param failFast Whether the application fails to start when Redis cannot be reached. Otherwise it starts, and locks
  * are unavailable until Redis is reached.
  * @param problemDetails Whether WebFlux answers the errors of locks with problem details.
@@ -57,6 +58,7 @@ import reactor.core.scheduler.Schedulers;
 @ConfigurationProperties("redislock")
 record RedisLockProperties(
         @DefaultValue("true") boolean enabled,
+        @DefaultValue("false") boolean inMemory,
         @DefaultValue("true") boolean failFast,
         @DefaultValue("true") boolean problemDetails,
         @DefaultValue("false") boolean blockingWork,

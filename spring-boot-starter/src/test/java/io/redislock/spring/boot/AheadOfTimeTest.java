@@ -45,6 +45,11 @@ class AheadOfTimeTest {
                         "/orders/busy: 409 {",
                         "/actuator/redislocks/order:7: 200 {\"locked\":false")
                 .containsOnlyOnce("a native image would run").contains("HiddenJob.get: the declared type");
+        try (EmbeddedRedis separate = EmbeddedRedis.start()) {
+            assertThat(run("--spring.data.redis.url=" + RedisServer.shared().uri(), "--wait=0s",
+                    "--redislock.connection.url=" + separate.uri()))
+                    .contains("/orders/7: 200 true", "ready on Redis at " + separate.host() + ":" + separate.port());
+        }
     }
 
     @Test

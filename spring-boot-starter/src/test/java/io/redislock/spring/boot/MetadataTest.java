@@ -30,7 +30,8 @@ class MetadataTest {
                 "redislock.instance-name", "redislock.revoke-endpoint", "redislock.observe-commands",
                 "redislock.finish-on-cancel", "redislock.replicas", "redislock.connected-replicas",
                 "redislock.single-flight-caches", "redislock.single-flight-expiry", "redislock.single-flight-wait",
-                "redislock.finish-methods-on-cancel");
+                "redislock.finish-methods-on-cancel", "redislock.in-memory", "redislock.connection.url",
+                "redislock.connection.username", "redislock.connection.password", "redislock.connection.cluster");
         assertThat(properties.values()).allSatisfy(property -> {
             assertThat(property.get("type")).asString().startsWith("java.");
             assertThat(property.get("description")).asString().endsWith(".").doesNotContain("{@");

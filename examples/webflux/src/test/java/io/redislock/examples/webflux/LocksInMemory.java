@@ -5,7 +5,6 @@ import org.springframework.boot.test.context.TestConfiguration;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Primary;
 
-// snippet: spring-testing
 @TestConfiguration(proxyBeanMethods = false)
 class LocksInMemory {
 
@@ -15,4 +14,3 @@ class LocksInMemory {
         return new InMemoryLocks();
     }
 }
-// end

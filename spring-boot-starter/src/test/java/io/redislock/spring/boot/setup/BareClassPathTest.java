@@ -33,7 +33,7 @@ class BareClassPathTest {
             assertThat(new String(service.getInputStream().readAllBytes()))
                     .contains("own locks: locked true", "unreadable: started")
                     .contains("excluded: locked false", "excluded for own locks: locked true")
-                    .containsPattern("no locks: .*Job.run.*spring-boot-starter-data-redis-reactive")
+                    .containsPattern("no locks: .*Job.run.*redislock.connection.url")
                     .containsPattern("unreadable and locked: .*Both.use.*TransactionStatus");
         } finally {
             service.destroyForcibly();

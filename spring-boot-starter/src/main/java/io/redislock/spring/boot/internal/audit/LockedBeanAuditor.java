@@ -274,9 +274,10 @@ public final class LockedBeanAuditor implements SmartInstantiationAwareBeanPostP
         if (!hasLocksBean()) {
             rejectBeanUnlessMock(name, audited.bean(),
                     new AuditViolation(audited.method(), "there is no ReactiveRedisLocks bean",
-                    "Add the dependency spring-boot-starter-data-redis-reactive and have one primary "
+                    "Set redislock.connection.url, or, with Spring Data Redis, have one primary "
                             + "RedisConnectionFactory or one with @RedisLockConnectionFactory, or define that bean "
-                            + "yourself. To run without locks, set redislock.enabled=false."));
+                            + "yourself. In tests, set redislock.in-memory=true. To run without locks, set "
+                            + "redislock.enabled=false."));
         }
     }
 

@@ -1,15 +1,13 @@
 package io.redislock.spring.boot.internal.connection;
 
 import io.lettuce.core.AbstractRedisClient;
-import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
-import io.lettuce.core.cluster.RedisClusterClient;
-import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.reactor.internal.lettuce.ApplicationRedisClientSource;
 import java.lang.reflect.Method;
 import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.framework.Advised;
@@ -29,7 +27,7 @@ import org.springframework.util.ReflectionUtils;
  * The Redis of the locks: the client of one of Spring's connection factories. The locks derive theirs from it, with its
  * addresses, credentials, database and TLS, so nothing is configured twice.
  */
-public final class LettuceSource implements ApplicationRedisClientSource {
+public final class LettuceSource implements RedisSource {
 
     /** A field of the connection factory. */
     private static final String CONFIGURATION = "configuration";
@@ -54,19 +52,17 @@ public final class LettuceSource implements ApplicationRedisClientSource {
         return new LettuceSource(factory, "the bean with @RedisLockConnectionFactory");
     }
 
-    /**
-     * Builds locks that follow the factory, which has another client after it was stopped and started. Starts the
-     * factory if necessary, which opens no connection.
-     */
-    public ReactiveRedisLocks.Builder builder() {
+    @Override
+    public AbstractRedisClient start() {
         if (!factory.isRunning()) {
             factory.start();
         }
-        AbstractRedisClient client = factory.getRequiredNativeClient();
-        ReactiveRedisLocks.Builder builder = client instanceof RedisClusterClient cluster
-                ? ReactiveRedisLocks.builder(cluster) : ReactiveRedisLocks.builder((RedisClient) client);
-        ((ClientSourceSetter) builder).useClientSource(this);
-        return builder;
+        return factory.getRequiredNativeClient();
+    }
+
+    @Override
+    public Future<Void> stop() {
+        return CompletableFuture.completedFuture(null); // Spring stops the factory
     }
 
     @Override
@@ -84,18 +80,18 @@ public final class LettuceSource implements ApplicationRedisClientSource {
         return masterAndReplicas().stream().map(this::uri).toList();
     }
 
-    /** The lifecycle phase of the connection factory. */
+    @Override
     public int phase() {
         return factory.getPhase();
     }
 
-    /** The address of the last client, for messages, without credentials. */
-    String describe() {
+    @Override
+    public String describe() {
         return address;
     }
 
-    /** Where the address and the credentials are configured, for messages. */
-    String settings() {
+    @Override
+    public String settings() {
         return settings;
     }
 

@@ -44,7 +44,7 @@ public final class LocksConnection {
     private static final Duration FIRST_RETRY = Duration.ofMillis(500);
     private static final Duration LONGEST_RETRY = Duration.ofSeconds(10);
 
-    private final LettuceSource redis;
+    private final RedisSource redis;
     private final Supplier<ReactiveRedisLocks.Builder> builders;
     private final UnaryOperator<ReactiveRedisLocks> observed;
     private final boolean failFast;
@@ -65,7 +65,7 @@ public final class LocksConnection {
      * @param failFast whether {@link #start()} throws when Redis cannot be reached
      * @param finishMethodsOnCancel only for the log
      */
-    public LocksConnection(LettuceSource redis, Supplier<ReactiveRedisLocks.Builder> builders,
+    public LocksConnection(RedisSource redis, Supplier<ReactiveRedisLocks.Builder> builders,
             UnaryOperator<ReactiveRedisLocks> observed, boolean failFast, boolean finishMethodsOnCancel) {
         this.redis = redis;
         this.builders = builders;
@@ -106,6 +106,18 @@ public final class LocksConnection {
         if (running) {
             return;
         }
+        try {
+            connect();
+        } catch (RuntimeException | LinkageError failure) {
+            awaitClosing(redis.stop()); // Spring does not destroy a bean that it could not initialize
+            requireNoLinkageError(failure);
+            throw failure;
+        }
+        running = true;
+        starts++;
+    }
+
+    private void connect() {
         ReactiveRedisLocks.Builder builder = builders.get();
         try {
             use(builder.build());
@@ -122,8 +134,17 @@ public final class LocksConnection {
                             + refused.getMessage() + ".",
                     "Change the client's options, or define a ReactiveRedisLocks bean of your own.", refused);
         }
-        running = true;
-        starts++;
+    }
+
+    private static void requireNoLinkageError(Throwable failure) {
+        for (Throwable cause = failure; cause != null; cause = cause.getCause()) {
+            if (cause instanceof LinkageError) {
+                throw new LocksNotStartedException("The locks of reactive-redis-lock cannot use this application's "
+                        + "version of Lettuce or of its dependencies: " + cause + ".",
+                        "They need Lettuce 6.6 to 7.x, and Lettuce 7 needs Netty 4.2. Use Spring Boot 3.5.1 or later, "
+                                + "or set lettuce.version to 6.6.0.RELEASE in your build.", failure);
+            }
+        }
     }
 
     /** The run that records a CDS or AOT cache ends after the refresh, and usually has no Redis. */
@@ -136,11 +157,16 @@ public final class LocksConnection {
     void stop(ContextView closer) {
         ReactiveRedisLocks locks = halt();
         if (locks != null) {
-            try {
-                awaitDespiteInterrupts(locks.close().contextWrite(closer).toFuture());
-            } catch (ExecutionException failed) {
-                LOG.warn("The connection of the locks could not be closed", failed.getCause());
-            }
+            awaitClosing(locks.close().contextWrite(closer).toFuture());
+        }
+        awaitClosing(redis.stop());
+    }
+
+    private static void awaitClosing(Future<?> closing) {
+        try {
+            awaitDespiteInterrupts(closing);
+        } catch (ExecutionException failed) {
+            LOG.warn("The connection of the locks could not be closed", failed.getCause());
         }
     }
 
@@ -211,9 +237,11 @@ public final class LocksConnection {
         return new LocksNotStartedException(
                 "The locks of reactive-redis-lock could not connect to Redis at " + address() + ": "
                         + reason(unreachable) + ".",
-                "Start that Redis, or correct the address and the credentials in " + redis.settings() + ". To let the "
-                        + "application start without Redis, with locks unavailable until it is reached, set "
-                        + "redislock.fail-fast=false.", unreachable);
+                "Start that Redis, or correct the address and the credentials in " + redis.settings() + ". For tests "
+                        + "without Redis, add reactive-redis-lock-test, and set redislock.in-memory=true in "
+                        + "src/test/resources/config/application.properties. To let the application start without "
+                        + "Redis, with locks unavailable until it is reached, set redislock.fail-fast=false.",
+                unreachable);
     }
 
     /** The message of the root cause, without a full stop. */

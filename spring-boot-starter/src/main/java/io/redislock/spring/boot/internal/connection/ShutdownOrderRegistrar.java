@@ -11,6 +11,7 @@ import java.util.stream.Stream;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.context.SmartLifecycle;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
+import org.springframework.util.ClassUtils;
 
 /**
  * Makes Spring stop beans in this order at shutdown:
@@ -32,6 +33,9 @@ import org.springframework.data.redis.connection.RedisConnectionFactory;
 public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, String locksBeanName)
         implements SmartLifecycle {
 
+    private static final boolean SPRING_DATA_REDIS_PRESENT = ClassUtils.isPresent(
+            "org.springframework.data.redis.connection.RedisConnectionFactory",
+            ShutdownOrderRegistrar.class.getClassLoader());
     /** Spring Web and Reactor Netty are optional dependencies. */
     private static final String REACTOR_RESOURCE_FACTORY_CLASS =
             "org.springframework.http.client.ReactorResourceFactory";
@@ -40,13 +44,17 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
      * Makes the locks depend on their own connection factory. Call this at startup, because {@link #stop()} could be
      * too late: Spring may first stop another bean of the first phase, and with it a factory that depends on it.
      */
-    public static void registerDependencyOnFactory(ConfigurableListableBeanFactory beans,
-            RedisConnectionFactory locksFactory) {
-        for (String factory : beans.getBeanNamesForType(RedisConnectionFactory.class, false, false)) {
+    public static void registerDependencyOnFactory(ConfigurableListableBeanFactory beans, Object locksFactory) {
+        for (String factory : findRedisFactoryNames(beans)) {
             if (beans.containsSingleton(factory) && locksFactory.equals(beans.getBean(factory))) {
                 beans.registerDependentBean(factory, LocksLifecycle.BEAN_NAME);
             }
         }
+    }
+
+    private static String[] findRedisFactoryNames(ConfigurableListableBeanFactory beans) {
+        return SPRING_DATA_REDIS_PRESENT ? beans.getBeanNamesForType(RedisConnectionFactory.class, false, false)
+                : new String[0];
     }
 
     @Override
@@ -60,7 +68,7 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
      */
     @Override
     public void stop() {
-        for (String factory : beans.getBeanNamesForType(RedisConnectionFactory.class, false, false)) {
+        for (String factory : findRedisFactoryNames(beans)) {
             beans.registerDependentBean(factory, LocksLifecycle.BEAN_NAME);
         }
         BeanDependencyGraph graph = new BeanDependencyGraph(beans);

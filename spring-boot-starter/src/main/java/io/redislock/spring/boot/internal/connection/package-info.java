@@ -1,7 +1,7 @@
 /**
  * The starter's {@code ReactiveRedisLocks} bean: its connection to Redis, its lifecycle and its health check. Read
- * {@link SpringRedisLocks}, the bean itself, first. It uses the connection factory that
- * {@code QualifiedConnectionFactoryFinder} finds, or else the application's main factory.
+ * {@link SpringRedisLocks}, the bean itself, first. Its client comes from a {@link RedisSource}: either
+ * {@link UrlSource}, or {@link LettuceSource} for a connection factory of Spring Data Redis, which is optional.
  *
  * <p>{@link LocksLifecycle} stops and starts the bean, even if a decorator hides it. As the context begins to stop,
  * {@link ShutdownOrderRegistrar} declares the dependencies that make Spring stop the locks after their users, and

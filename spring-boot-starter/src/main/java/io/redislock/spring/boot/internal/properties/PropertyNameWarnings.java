@@ -57,7 +57,7 @@ public final class PropertyNameWarnings {
                 .distinct()
                 .forEach(name -> LOG.warn("The property " + WireText.shown(name.toString())
                         + " is unknown and ignored. Remove it, or use one of these: " + knownProperties.stream()
-                                .map(other -> other.getLastElement(ConfigurationPropertyName.Form.DASHED))
+                                .map(other -> other.subName(1).toString())
                                 .sorted().collect(Collectors.joining(", ")) + "."));
     }
 

@@ -19,6 +19,9 @@ public final class EnclosingTransactions {
      * and which must not wait for that work.
      */
     public static void trackUpcomingWork(ContextView acquisition) {
+        if (!TransactionAdvisors.SPRING_TX_PRESENT) {
+            return;
+        }
         TransactionContext transaction = acquisition.getOrDefault(TransactionContext.class, null);
         WorkScope work = CallContext.of(acquisition).acquiringScope();
         if (transaction == null || work == null) {

@@ -24,7 +24,7 @@ import reactor.util.context.ContextView;
 /**
  * Warns when a lock is acquired inside a transaction, because the lock is then released before the commit. Each
  * combination of transaction name and lock name is reported once. The checks must run on the subscribing thread, in
- * order to see a blocking transaction.
+ * order to see a blocking transaction. This class also works without spring-tx.
  */
 public final class LockInsideTransactionWarnings {
 
@@ -33,14 +33,20 @@ public final class LockInsideTransactionWarnings {
     /** Bounds the memory and the log if an application generates the names of locks or transactions dynamically. */
     private static final int MAX_WARNINGS = 1000;
 
-    private static final List<Object> CALLER_CONTEXT_KEYS = Stream.concat(TransactionContextFork.SPRING_KEYS.stream(),
-            Stream.of(GuardedTransaction.class, WorkTracker.class, ContextAndCancellationBridge.class)).toList();
+    private static final List<Object> CALLER_CONTEXT_KEYS = Stream.concat(transactionKeys(),
+            Stream.of(WorkTracker.class, ContextAndCancellationBridge.class)).toList();
 
     private final Set<List<String>> reported = ConcurrentHashMap.newKeySet();
     private final String keyPrefix;
 
     public LockInsideTransactionWarnings(String keyPrefix) {
         this.keyPrefix = keyPrefix;
+    }
+
+    private static Stream<Object> transactionKeys() {
+        return TransactionAdvisors.SPRING_TX_PRESENT
+                ? Stream.concat(TransactionContextFork.SPRING_KEYS.stream(), Stream.of(GuardedTransaction.class))
+                : Stream.empty();
     }
 
     /**
@@ -95,7 +101,8 @@ public final class LockInsideTransactionWarnings {
     }
 
     private static @Nullable String reactiveTransactionName(ContextView context) {
-        TransactionContext reactive = context.getOrDefault(TransactionContext.class, null);
+        TransactionContext reactive =
+                TransactionAdvisors.SPRING_TX_PRESENT ? context.getOrDefault(TransactionContext.class, null) : null;
         return reactive == null || !reactive.isActualTransactionActive() ? null
                 : Objects.requireNonNullElse(reactive.getCurrentTransactionName(), "a TransactionalOperator");
     }
@@ -105,7 +112,7 @@ public final class LockInsideTransactionWarnings {
      * a transaction has ended.
      */
     private static @Nullable String threadBoundTransactionName() {
-        return TransactionSynchronizationManager.isActualTransactionActive()
+        return TransactionAdvisors.SPRING_TX_PRESENT && TransactionSynchronizationManager.isActualTransactionActive()
                 && TransactionSynchronizationManager.isSynchronizationActive() ? Objects.requireNonNullElse(
                         TransactionSynchronizationManager.getCurrentTransactionName(), "a TransactionTemplate") : null;
     }

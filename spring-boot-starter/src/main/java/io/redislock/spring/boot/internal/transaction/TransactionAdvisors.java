@@ -15,7 +15,7 @@ import org.springframework.util.ClassUtils;
 /** Finds and wraps Spring's transaction advice in a proxy. This class can be loaded without spring-tx. */
 public final class TransactionAdvisors {
 
-    private static final boolean SPRING_TX_PRESENT = ClassUtils.isPresent(
+    static final boolean SPRING_TX_PRESENT = ClassUtils.isPresent(
             "org.springframework.transaction.interceptor.TransactionInterceptor",
             TransactionAdvisors.class.getClassLoader());
 

@@ -1,0 +1,90 @@
+package io.redislock.spring.boot.internal.connection;
+
+import io.redislock.internal.protocol.WireText;
+import io.redislock.spring.boot.internal.LocksNotStartedException;
+import java.util.List;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import java.util.stream.StreamSupport;
+import org.springframework.boot.context.properties.bind.Binder;
+import org.springframework.boot.context.properties.source.ConfigurationPropertyName;
+import org.springframework.boot.context.properties.source.ConfigurationPropertySources;
+import org.springframework.boot.context.properties.source.IterableConfigurationPropertySource;
+import org.springframework.core.env.Environment;
+
+/**
+ * Reads the properties under {@code redislock.connection}. Text that is not set is empty.
+ *
+ * <p>They are not bound to a bean, because Spring Boot prints a value that it cannot bind, and Actuator can list such
+ * beans. Either could reveal the password.
+ */
+public final class ConnectionProperties {
+
+    private static final ConfigurationPropertyName PREFIX = ConfigurationPropertyName.of("redislock.connection");
+    /** The binder leaves a placeholder in the value if it cannot resolve it. */
+    private static final Pattern PLACEHOLDER = Pattern.compile("\\$\\{[\\w.-]+}");
+
+    public static final List<ConfigurationPropertyName> NAMES =
+            Stream.of("url", "username", "password", "cluster").map(PREFIX::append).toList();
+
+    private final Environment environment;
+    private final Binder binder;
+
+    public ConnectionProperties(Environment environment) {
+        this.environment = environment;
+        this.binder = Binder.get(environment);
+    }
+
+    /** Empty and misspelled properties count too, or a mistake would move the locks to the application's Redis. */
+    public boolean isAnySet() {
+        return NAMES.stream().anyMatch(name -> binder.bind(name.toString(), String.class).isBound())
+                || unknownNames().findAny().isPresent();
+    }
+
+    /** A warning would not do: with an ignored {@code port} or {@code database}, the locks are in the wrong place. */
+    void requireKnownNames() {
+        unknownNames().findFirst().ifPresent(name -> {
+            throw new LocksNotStartedException("The property " + WireText.shown(name.toString()) + " is unknown.",
+                    "Put the address in redislock.connection.url, as in redis://host:6379. Beside it, there are only "
+                            + "username, password and cluster.", null);
+        });
+    }
+
+    private Stream<ConfigurationPropertyName> unknownNames() {
+        return StreamSupport.stream(ConfigurationPropertySources.get(environment).spliterator(), false)
+                .filter(IterableConfigurationPropertySource.class::isInstance)
+                .flatMap(source -> ((IterableConfigurationPropertySource) source).stream())
+                // A YAML section whose entries are all commented out sets the prefix itself, to an empty value.
+                .filter(name -> PREFIX.equals(name) ? !read(name).isEmpty()
+                        : PREFIX.isAncestorOf(name) && !NAMES.contains(name));
+    }
+
+    String url() {
+        return readResolved("url").strip();
+    }
+
+    String username() {
+        return readResolved("username").strip();
+    }
+
+    String password() {
+        return readResolved("password");
+    }
+
+    boolean cluster() {
+        return binder.bind(PREFIX + ".cluster", Boolean.class).orElse(false);
+    }
+
+    private String readResolved(String property) {
+        String value = read(PREFIX.append(property));
+        if (PLACEHOLDER.matcher(value).find()) {
+            throw new LocksNotStartedException(PREFIX.append(property) + " has an unresolved placeholder.",
+                    "Set the variable or property that it names.", null);
+        }
+        return value;
+    }
+
+    private String read(ConfigurationPropertyName name) {
+        return binder.bind(name.toString(), String.class).orElse("");
+    }
+}
