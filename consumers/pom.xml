@@ -18,6 +18,8 @@
     <module>kotlin</module>
     <module>spring-boot</module>
     <module>spring-boot-3-kotlin</module>
+    <module>catalog</module>
+    <module>servlet</module>
     <module>kafka</module>
     <module>kafka-boot-3</module>
     <module>rabbit</module>

@@ -1,0 +1,9 @@
+package catalog;
+
+import org.springframework.cache.annotation.EnableCaching;
+import org.springframework.context.annotation.Configuration;
+
+@Configuration
+@EnableCaching
+class Caching {
+}

@@ -1,0 +1,7 @@
+package catalog;
+
+import org.springframework.boot.autoconfigure.SpringBootApplication;
+
+@SpringBootApplication
+class Catalog {
+}

@@ -1,0 +1,7 @@
+package catalog;
+
+import org.springframework.boot.webflux.test.autoconfigure.WebFluxTest;
+
+@WebFluxTest
+class Boot4SliceTest extends SliceContract {
+}

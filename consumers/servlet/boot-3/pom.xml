@@ -1,0 +1,17 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<project xmlns="http://maven.apache.org/POM/4.0.0" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
+         xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
+  <modelVersion>4.0.0</modelVersion>
+  <parent>
+    <groupId>io.redislock.consumers</groupId>
+    <artifactId>servlet</artifactId>
+    <version>1</version>
+  </parent>
+
+  <artifactId>servlet-boot-3</artifactId>
+
+  <properties>
+    <boot.version>3.5.1</boot.version>
+    <other.boot>Boot4</other.boot>
+  </properties>
+</project>

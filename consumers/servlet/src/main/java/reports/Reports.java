@@ -1,0 +1,7 @@
+package reports;
+
+import org.springframework.boot.autoconfigure.SpringBootApplication;
+
+@SpringBootApplication
+class Reports {
+}

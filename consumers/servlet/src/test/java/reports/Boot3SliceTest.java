@@ -1,0 +1,7 @@
+package reports;
+
+import org.springframework.boot.test.autoconfigure.web.servlet.WebMvcTest;
+
+@WebMvcTest
+class Boot3SliceTest extends SliceContract {
+}
