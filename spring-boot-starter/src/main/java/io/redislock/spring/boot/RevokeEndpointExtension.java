@@ -75,7 +75,7 @@ record RevokeEndpointExtension(ReactiveRedisLocks locks) {
 
     private Mono<Map<String, Object>> buildNotRevokedResponseWithHolders(String key) {
         return locks.inspect(key).map(info -> buildResponseBodyWithField(false, "holders", info.holders()))
-                .timeout(INSPECT_TIMEOUT).onErrorReturn(Map.of("revoked", false));
+                .onErrorComplete().timeout(INSPECT_TIMEOUT, Mono.empty()).defaultIfEmpty(Map.of("revoked", false));
     }
 
     private static Map<String, Object> buildResponseBodyWithField(boolean revoked, String field, Object value) {

@@ -7,6 +7,7 @@ import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.composed.WaitBudget;
+import io.redislock.reactor.internal.operator.Subscriptions;
 import io.redislock.reactor.internal.work.BlockingWorkThreadMarker;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.ExpectedLockDeletionMarker;
@@ -108,9 +109,9 @@ final class SingleFlightExecution<T> {
             if (!isClosedToNewCallers()) {
                 // The first caller may be blocking its thread until the result arrives. The context still records that
                 // thread, so that the engine keeps the flight's tasks off it, where they would never run.
-                subscriptions.add(lockRunner.withLock(options, this::loadUnderLock).singleOptional()
-                        .subscribe(value -> finishAllCallers(caller -> Mono.justOrEmpty(value)), onError, null,
-                                context));
+                subscriptions.add(Subscriptions.untilDisposed(
+                        lockRunner.withLock(options, this::loadUnderLock).singleOptional(),
+                        value -> finishAllCallers(caller -> Mono.justOrEmpty(value)), onError, context));
             }
         } catch (Throwable fatal) {
             // Reactor throws fatal errors instead of signalling them. The flight would never end, and later callers

@@ -8,6 +8,7 @@ import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
+import io.redislock.reactor.internal.operator.Subscriptions;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
@@ -27,6 +28,7 @@ import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 import reactor.util.concurrent.Queues;
+import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
@@ -217,11 +219,11 @@ final class Extensions {
             }
             Fencing fencing = fencing(held.options(), expiry, held.fencingToken(), fencingRetention, held.context());
             ReplicaWait replicas = replicaWait();
-            call = prolong(fencing)
-                    .flatMap(answer -> counted(answer, () -> replicas.awaitAcrossReconnects(answer, expiry, fencing)))
-                    .contextWrite(context)
-                    .subscribe(reply -> end(() -> outcome.tryEmitValue(decide(reply, ifDone))),
-                            failure -> failed(failure, ifDone));
+            Mono<OwnedReply> replied = prolong(fencing)
+                    .flatMap(answer -> counted(answer, () -> replicas.awaitAcrossReconnects(answer, expiry, fencing)));
+            call = Subscriptions.untilDisposed(replied.contextWrite(context),
+                    reply -> end(() -> outcome.tryEmitValue(decide(reply, ifDone))),
+                    failure -> failed(failure, ifDone), Context.empty());
         }
 
         /** A renewal in a batch cannot be withdrawn, so it could undo a release that leaves the lease for a while. */

@@ -18,6 +18,7 @@ import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Signal;
 
 /**
  * Replays the releases that a failover may have undone. A replica may be promoted after it has received a lock, but
@@ -126,7 +127,9 @@ final class FailoverReleaseReplay {
         return readCurrentOwners(key, releases)
                 .flatMap(owners -> Flux.fromIterable(releases)
                         .filter(release -> owners.contains(release.value))
-                        .flatMap(this::repeatRelease, ReleaseReplayPacer.KEYS_PER_ROUND)
+                        // flatMap would log a second error as dropped.
+                        .flatMap(release -> repeatRelease(release).materialize(), ReleaseReplayPacer.KEYS_PER_ROUND)
+                        .filter(Signal::isOnError).dematerialize()
                         .then(Mono.just(true)))
                 .defaultIfEmpty(false);
     }

@@ -10,6 +10,7 @@ import io.redislock.internal.protocol.SharedKeyBatch.ReleaseOrExtension;
 import io.redislock.internal.protocol.SharedKeyBatch.ReleaseOrExtensionKind;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
+import io.redislock.reactor.internal.operator.Subscriptions;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
@@ -171,9 +172,9 @@ final class SharedKeyCommandBatcher {
         }
 
         void sendUnbatched() {
-            subscription.update(Mono.defer(unbatched).contextWrite(context).subscribe(
+            subscription.update(Subscriptions.untilDisposed(Mono.defer(unbatched).contextWrite(context),
                     answer -> runInOwnTrace(() -> outcome.tryEmitValue(answer)),
-                    failure -> runInOwnTrace(() -> outcome.tryEmitError(failure))));
+                    failure -> runInOwnTrace(() -> outcome.tryEmitError(failure)), Context.empty()));
         }
 
         /** The reply arrives in the trace of whichever call sent the batch. */

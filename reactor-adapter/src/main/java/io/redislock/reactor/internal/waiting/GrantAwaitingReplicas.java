@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.waiting;
 import io.redislock.LockLoss;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.reactor.internal.holding.HeldLease;
+import io.redislock.reactor.internal.operator.Subscriptions;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
@@ -10,6 +11,7 @@ import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
+import reactor.core.publisher.Mono;
 
 /**
  * Withholds an acquired lease from its caller until the replicas have acknowledged it, and releases the lease if they
@@ -43,9 +45,10 @@ final class GrantAwaitingReplicas {
         lossSubscription.update(lease.lost().subscribe(reason -> failIfUndecided(lossError(reason))));
         Duration waitLimit = remaining.compareTo(timeout) < 0 ? remaining : timeout;
         // It is enough to confirm the owner value: a replica that has it also has the expiry and the fencing token.
-        acknowledgementSubscription.update(lease.leases().newReplicaWait(lease.ownedKey(), waitLimit)
-                .awaitAcrossReconnects(answer, Duration.ZERO, null)
-                .subscribe(this::deliverOrFailGrant, this::failIfUndecided, null, caller.subscriberContext()));
+        Mono<OwnedReply> acknowledged = lease.leases().newReplicaWait(lease.ownedKey(), waitLimit)
+                .awaitAcrossReconnects(answer, Duration.ZERO, null);
+        acknowledgementSubscription.update(Subscriptions.untilDisposed(acknowledged, this::deliverOrFailGrant,
+                this::failIfUndecided, caller.subscriberContext()));
     }
 
     private void deliverOrFailGrant(OwnedReply reply) {

@@ -135,7 +135,7 @@ public final class OwnConnection extends OwnConnections {
             return Mono.just(made);
         }
         return WriteProbe.requireWritable(LettuceReactiveApiShim.commandsOf(made), unusedKey)
-                .timeout(FIRST_PROBE, TimeSource.SYSTEM.timerScheduler())
+                .materialize().timeout(FIRST_PROBE, TimeSource.SYSTEM.timerScheduler()).dematerialize()
                 .as(FirstConnect::step)
                 .thenReturn(made)
                 .onErrorResume(OwnConnection::isFromReplica, refusal -> primary().doOnNext(found -> made.closeAsync()))

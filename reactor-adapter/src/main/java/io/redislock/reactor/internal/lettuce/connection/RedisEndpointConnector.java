@@ -123,10 +123,10 @@ public final class RedisEndpointConnector {
     }
 
     private <T> Mono<T> withTimeout(Duration limit, Mono<T> reply) {
-        return reply.timeout(limit, Mono.error(() ->
+        return reply.materialize().timeout(limit, Mono.error(() ->
                 new RedisCommandTimeoutException(displayNameOf(uri) + " did not answer within " + limit.toMillis()
                         + " ms")),
-                TimeSource.SYSTEM.timerScheduler()).as(FirstConnect::step);
+                TimeSource.SYSTEM.timerScheduler()).<T>dematerialize().as(FirstConnect::step);
     }
 
     /** {@code RedisURI.toString()} is not used, because it blocks until it has the credentials. */

@@ -126,7 +126,7 @@ final class CheckedPubSubConnection extends RedisPubSubAdapter<String, String>
         return Mono.create(sink -> commandQueue.accept(Mono.fromRunnable(sink::success)));
     }
 
-    private static Mono<Void> connectionError(String reason) {
+    private static <T> Mono<T> connectionError(String reason) {
         return Mono.error(() -> new RedisConnectionException(reason));
     }
 
@@ -154,8 +154,9 @@ final class CheckedPubSubConnection extends RedisPubSubAdapter<String, String>
 
     private Mono<Void> sendWithTimeout(String key,
             BiFunction<RedisPubSubReactiveCommands<String, String>, String, Mono<?>> command) {
-        return Mono.defer(() -> command.apply(redis, key).then())
+        return Mono.defer(() -> command.apply(redis, key).then()).materialize()
                 .timeout(COMMAND_TIMEOUT, connectionError("Redis does not answer"), TimeSource.SYSTEM.timerScheduler())
+                .<Void>dematerialize()
                 // When a waiter next finds the key busy, this process subscribes again, on the right server.
                 .onErrorResume(error -> RedisErrorKind.of(error).isRedirection(),
                         moved -> Mono.fromRunnable(() -> subscriptions.forgetFailedSubscription(key)));

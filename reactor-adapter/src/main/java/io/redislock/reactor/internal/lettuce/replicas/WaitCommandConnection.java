@@ -161,8 +161,10 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
         if (loopWatchdog != null) {
             loopWatchdog.startWatching();
         }
-        return count.timeout(TimeSource.SYSTEM.delay(waitTimeout.plus(replyGracePeriod)).then().or(blocked.asMono()),
+        return count.materialize()
+                .timeout(TimeSource.SYSTEM.delay(waitTimeout.plus(replyGracePeriod)).then().or(blocked.asMono()),
                         Mono.error(() -> new RedisException("Redis did not answer WAIT")))
+                .<WaitResult>dematerialize()
                 .doOnTerminate(() -> abortSignal = null)
                 .doOnError(failure -> !(failure instanceof StoreFailure), failure -> close());
     }

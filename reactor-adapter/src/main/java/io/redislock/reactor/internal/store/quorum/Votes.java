@@ -62,7 +62,9 @@ final class Votes<T> {
             Votes<T> votes = new Votes<>(time, new Quorum(members.size()), patience, sink);
             members.forEach(member -> votes.all.add(votes.new Vote(member)));
             sink.onCancel(() -> votes.all.forEach(BaseSubscriber::cancel));
-            votes.all.forEach(vote -> command.apply(vote.member).subscribe(vote));
+            // A cancelled BaseSubscriber would log an error as dropped.
+            votes.all.forEach(vote ->
+                    command.apply(vote.member).doOnError(vote::hookOnError).onErrorComplete().subscribe(vote));
             votes.record(() -> votes.allSent = true); // the first answers may decide
         });
     }

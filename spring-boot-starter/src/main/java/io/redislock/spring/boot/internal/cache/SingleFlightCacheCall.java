@@ -133,6 +133,7 @@ final class SingleFlightCacheCall<T> {
     private Mono<Outcome<T>> lookUpInCache() {
         return Mono.fromSupplier(() -> entry.cache().retrieve(entry.key()))
                 .flatMap(future -> Mono.fromFuture(future, true)
+                        .cache() // after a cancel, fromFuture would log a failure as dropped
                         .map(found -> {
                             T value = unwrapValue(found);
                             return value == null ? Signal.<T>complete() : Signal.next(value);

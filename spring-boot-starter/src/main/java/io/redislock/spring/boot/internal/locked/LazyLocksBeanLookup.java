@@ -82,10 +82,10 @@ final class LazyLocksBeanLookup {
     }
 
     private Mono<ReactiveRedisLocks> lookUpInBackground() {
-        return backgroundLookup.timeout(MAX_WAIT, Mono.error(() -> new LocksNotStartedException(
+        return backgroundLookup.materialize().timeout(MAX_WAIT, Mono.error(() -> new LocksNotStartedException(
                 "A @Locked method was called during the startup, and the ReactiveRedisLocks bean could not be created "
                         + "within " + MAX_WAIT.toSeconds() + " seconds.",
                 "Inject ReactiveRedisLocks into the bean that makes the call, so that the locks exist before it.",
-                null)));
+                null))).dematerialize();
     }
 }
