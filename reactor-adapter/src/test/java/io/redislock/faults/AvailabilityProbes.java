@@ -44,7 +44,7 @@ final class AvailabilityProbes implements AutoCloseable {
     void startProbing(String key) {
         Mono<Void> probe = runAndRecord(Kind.PROBE, key, acquisition);
         Mono<Void> control = runAndRecord(Kind.CONTROL, key,
-                script.andThen(reply -> reply.timeout(CONTROL_TIMEOUT, CallerTimer.SCHEDULER)));
+                script.andThen(reply -> CallerTimer.timeout(reply, CONTROL_TIMEOUT)));
         running.add(probe.thenMany(Flux.merge(
                 CallerTimer.delay(PROBE_PERIOD).repeat().flatMap(tick -> probe),
                 control.and(CallerTimer.delay(CONTROL_PERIOD)).repeat())).subscribe());

@@ -18,4 +18,9 @@ final class CallerTimer {
     static Mono<Long> delay(Duration time) {
         return Mono.delay(time, SCHEDULER);
     }
+
+    /** Drops no error that races with the timeout. */
+    static <T> Mono<T> timeout(Mono<T> source, Duration limit) {
+        return source.materialize().timeout(limit, SCHEDULER).dematerialize();
+    }
 }

@@ -126,7 +126,7 @@ final class Client {
 
     private static void pulse(Mono<Void> sign, Runnable record) {
         record.run(); // so that a late first sign is a gap too
-        Mono.defer(() -> sign).timeout(Duration.ofSeconds(1), CallerTimer.SCHEDULER).doOnSuccess(done -> record.run())
+        CallerTimer.timeout(sign, Duration.ofSeconds(1)).doOnSuccess(done -> record.run())
                 .onErrorComplete() // the missing line says so
                 .then(CallerTimer.delay(PULSE)).repeat().subscribe();
     }

@@ -57,9 +57,14 @@ final class LatencyInjector implements NettyCustomizer {
         private void deliverOldest(ChannelHandlerContext context) {
             if (context.channel().isActive()) {
                 context.fireChannelRead(delayedBytes.remove()).fireChannelReadComplete();
-            } else {
-                ReferenceCountUtil.release(delayedBytes.remove());
             }
+        }
+
+        /** The timers cannot do this, because a shutdown cancels them. */
+        @Override
+        public void handlerRemoved(ChannelHandlerContext context) {
+            delayedBytes.forEach(ReferenceCountUtil::release);
+            delayedBytes.clear();
         }
     }
 }

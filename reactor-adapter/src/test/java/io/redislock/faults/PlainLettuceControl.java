@@ -15,6 +15,7 @@ import io.lettuce.core.resource.ClientResources;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletionStage;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Exceptions;
 import reactor.core.publisher.Flux;
@@ -72,11 +73,11 @@ final class PlainLettuceControl implements AutoCloseable {
     }
 
     private static Mono<Long> write(RedisClusterAsyncCommands<String, String> redis, String key) {
-        return Mono.fromCompletionStage(redis.<Long>eval(SCRIPT, ScriptOutputType.INTEGER, key));
+        return outcomeOf(redis.<Long>eval(SCRIPT, ScriptOutputType.INTEGER, key));
     }
 
     private Mono<Long> writeAndWait(RedisClusterAsyncCommands<String, String> master, String key) {
-        return write(master, key).then(Mono.fromCompletionStage(master.waitForReplication(replicas, WAIT_MILLIS)))
+        return write(master, key).then(outcomeOf(master.waitForReplication(replicas, WAIT_MILLIS)))
                 .filter(acknowledged -> acknowledged >= replicas)
                 .switchIfEmpty(Mono.error(() -> new IllegalStateException(REPLICA_MISSING)));
     }
@@ -87,14 +88,29 @@ final class PlainLettuceControl implements AutoCloseable {
         if (cluster == null) {
             return Mono.just(redis);
         }
-        return Mono.fromCompletionStage(() -> cluster.getConnectionAsync(
-                        cluster.getPartitions().getMasterBySlot(SlotHash.getSlot(key)).getNodeId()))
+        return Mono.defer(() -> outcomeOf(cluster.getConnectionAsync(
+                        cluster.getPartitions().getMasterBySlot(SlotHash.getSlot(key)).getNodeId())))
                 .map(StatefulRedisConnection::async);
     }
 
     /** Completes when all servers have answered. */
     Mono<Void> queryAllServers() {
-        return Flux.fromIterable(connections).flatMap(redis -> Mono.fromCompletionStage(redis.dbsize())).then();
+        return Flux.fromIterable(connections)
+                .flatMapDelayError(redis -> outcomeOf(redis.dbsize()), connections.size(), 1).then();
+    }
+
+    /** {@code Mono.fromCompletionStage} would log a failure after a cancel as dropped. */
+    private static <T> Mono<T> outcomeOf(CompletionStage<T> command) {
+        return Mono.create(sink -> {
+            sink.onCancel(() -> command.toCompletableFuture().cancel(true));
+            command.whenComplete((reply, failure) -> {
+                if (failure == null) {
+                    sink.success(reply);
+                } else {
+                    sink.error(failure);
+                }
+            });
+        });
     }
 
     @Override
