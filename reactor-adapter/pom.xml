@@ -389,7 +389,8 @@
                   <!-- Lettuce would log each connection that a fault breaks. -->
                   <commandlineArgs>-Dorg.slf4j.simpleLogger.defaultLogLevel=off -cp %classpath
                     "-Dredislock.server=${redislock.server}" -Dredislock.tracking=${tracking}
-                    io.redislock.faults.FaultRun ${minutes} ${topology} ${project.build.directory}/faults.html ${seed}
+                    io.redislock.faults.FaultRun ${minutes} ${topology} ${project.build.directory}/faults.html
+                    "${project.basedir}/../target/failed" ${seed}
                   </commandlineArgs>
                 </configuration>
               </execution>

@@ -9,7 +9,6 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.stream.Stream;
 
 /**
@@ -26,11 +25,11 @@ final class Checker {
     /** Less than it takes to release a lock and to acquire it anew, and more than the reading of a clock. */
     private static final long MOMENT = 50_000;
 
-    /** A promise that was broken, and the events that show it. */
-    record Violation(String what, List<Event> events) {
+    /** A promise that was broken, and the events that show it, if the history does. */
+    record Violation(Rule rule, String what, List<Event> events) {
 
-        static Violation of(String what, Call... calls) {
-            return new Violation(what, Stream.of(calls).flatMap(call -> call.events.stream())
+        static Violation of(Rule rule, String what, Call... calls) {
+            return new Violation(rule, what, Stream.of(calls).flatMap(call -> call.events.stream())
                     .sorted(Comparator.comparingLong(Event::nanos)).toList());
         }
     }
@@ -91,13 +90,14 @@ final class Checker {
         violations.addAll(new NeedlessFailureCheck(history, recovery).violations());
     }
 
-    /** The one with the fewest events. */
-    Optional<Violation> smallest() {
-        return violations.stream().min(Comparator.comparingInt(violation -> violation.events().size()));
+    /** For each broken rule, the violation with the fewest events. Safety comes first. */
+    List<Violation> smallestOfEachKind() {
+        return Stream.of(Rule.values()).flatMap(rule -> violations.stream().filter(found -> found.rule() == rule)
+                .min(Comparator.comparingInt(found -> found.events().size())).stream()).toList();
     }
 
-    private void violated(String what, Call... calls) {
-        violations.add(Violation.of(what, calls));
+    private void violated(Rule rule, String what, Call... calls) {
+        violations.add(Violation.of(rule, what, calls));
     }
 
     /** A lease of its own would end later than the one before. */
@@ -120,7 +120,7 @@ final class Checker {
             if (greatest == null || next.token().getAsLong() > greatest.token().getAsLong()) {
                 greatest = next;
             } else if (!mayHaveCrossed(greatest, next)) {
-                violated("The fencing token of " + next.key + " did not grow", greatest, next);
+                violated(Rule.TOKENS_GROW, "The fencing token of " + next.key + " did not grow", greatest, next);
             }
         }
     }
@@ -134,12 +134,12 @@ final class Checker {
     private void oneOutcome(Call call) {
         long outcomes = call.outcomes();
         if (outcomes > 1) {
-            violated("A call for " + call.key + " had " + outcomes + " outcomes", call);
+            violated(Rule.ONE_OUTCOME, "A call for " + call.key + " had " + outcomes + " outcomes", call);
         } else if (outcomes == 0 && history.endedInOrder(call.process)) {
-            violated("A call for " + call.key + " never ended", call);
+            violated(Rule.CALLS_END, "A call for " + call.key + " never ended", call);
         }
         call.events.stream().filter(event -> event.kind() == Kind.FAILED).findFirst().ifPresent(event ->
-                violated("A call for " + call.key + " failed unexpectedly", call));
+                violated(Rule.NO_UNEXPECTED_ERROR, "A call for " + call.key + " failed unexpectedly", call));
     }
 
     private void lossIsTold(Call call) {
@@ -148,7 +148,7 @@ final class Checker {
         }
         long told = Math.min(call.left(), history.endOf(call.process));
         if (history.still(call.process).longestOutside(call.deadline(), told) > SECOND) {
-            violated("The holder of " + call.key + " was not told that its lease is over", call);
+            violated(Rule.LOSS_IS_TOLD, "The holder of " + call.key + " was not told that its lease is over", call);
         }
     }
 
@@ -158,7 +158,8 @@ final class Checker {
             call.events.stream().filter(event -> event.kind() == Kind.WROTE).forEach(event -> {
                 Call before = writers.put(event.number(), call);
                 if (before != null && call.token().isPresent()) {
-                    violated("An update under " + call.key + " was lost, although it is fenced", before, call);
+                    violated(Rule.NO_LOST_UPDATE,
+                            "An update under " + call.key + " was lost, although it is fenced", before, call);
                 } else if (before != null) {
                     lostUpdates++;
                 }
@@ -177,7 +178,8 @@ final class Checker {
                 long until = Math.min(free.to(), Math.min(call.decided(), history.endOf(call.process)));
                 long waited = notCalm.longestOutside(Math.max(free.from(), call.begun()), until);
                 if (waited > SECOND) {
-                    violated("A call waited " + millis(waited) + " for " + call.key + ", which was free",
+                    violated(Rule.FREE_LOCK_IS_GRANTED,
+                            "A call waited " + millis(waited) + " for " + call.key + ", which was free",
                             Stream.concat(calls.stream().filter(holder -> holder.heldUntil(free.from())),
                                     Stream.of(call)).toArray(Call[]::new));
                 }
@@ -196,7 +198,7 @@ final class Checker {
             }
             long late = last == null ? 0 : notCalm.outside(lastCommand(last), seen.number()) - last.expiry();
             if (late > SECOND) {
-                violated(key + " was there " + millis(late) + " after it should have expired", last);
+                violated(Rule.KEYS_EXPIRE, key + " was there " + millis(late) + " after it should have expired", last);
                 return;
             }
         }

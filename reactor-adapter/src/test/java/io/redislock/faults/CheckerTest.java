@@ -45,6 +45,21 @@ class CheckerTest {
     }
 
     @Test
+    void reportNamesEveryKindAndShowsTheGravestAlthoughAnotherIsShorter() {
+        a("0 begun 1 k 2000 -", "10 granted 1 k 1990 7", "300 released 1 k 0 -");
+        b("100 begun 1 k 2000 -", "200 granted 1 k 2100 8", "201 released 1 k 0 -");
+        b("0 begun 2 j 2000 -", "1 failed 2 j 0 bug", "2 begun 3 j 2000 -", "3 failed 3 j 0 bug");
+        Checker checker = checker();
+        checker.violations.add(0, Checker.Violation.of(Rule.NO_LEAK, "a leaked"));
+
+        Report report = new Report(Topology.SINGLE, 1, new History(events), checker);
+
+        assertThat(report.toString().lines().skip(1)).hasSize(11).startsWith("- Two holders of k for 1 ms",
+                "- A call for j failed unexpectedly (2 of this kind)", "- a leaked", "", "Two holders of k for 1 ms:");
+        assertThat(Timeline.page(report)).containsSubsequence("<h2>Two holders", "<h2>A call for j", "<h2>a leaked");
+    }
+
+    @Test
     void secondHolderAfterADocumentedLossIsCounted() {
         a("0 begun 1 k 2000 -", "10 granted 1 k 1990 7", "1100 lost 1 k 0 DELETED");
         b("900 begun 1 k 2000 -", "1001 granted 1 k 2980 8", "1102 released 1 k 0 -");

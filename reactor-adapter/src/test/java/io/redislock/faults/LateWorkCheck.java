@@ -49,8 +49,9 @@ final class LateWorkCheck {
     private void checkEndsWithLease(Job job) {
         long late = history.still(job.call.process).outside(job.call.deadline(), job.writes.to());
         if (late > MAX_REACTION_NANOS) {
-            violations.add(Violation.of("Work under " + job.call.key + " wrote for " + Checker.millis(late)
-                    + " after its lease", job.call));
+            violations.add(Violation.of(Rule.NO_WORK_AFTER_LEASE,
+                    "Work under " + job.call.key + " wrote for " + Checker.millis(late) + " after its lease",
+                    job.call));
         }
     }
 
@@ -66,7 +67,8 @@ final class LateWorkCheck {
         paused.add(history.still(second.call.process));
         long together = paused.outside(from, to);
         if (together > MAX_REACTION_NANOS) {
-            violations.add(Violation.of("Two jobs wrote under " + first.call.key + " for " + Checker.millis(together),
+            violations.add(Violation.of(Rule.ONE_WRITING_JOB,
+                    "Two jobs wrote under " + first.call.key + " for " + Checker.millis(together),
                     first.call, second.call));
         }
     }

@@ -53,18 +53,22 @@ final class MutualExclusionCheck {
     private void reportOverlap(List<Holding> rivals, Holding next) {
         List<Holding> all = Stream.concat(rivals.stream(), Stream.of(next)).toList();
         long end = all.stream().mapToLong(holding -> holding.span().to()).min().orElseThrow();
-        violations.add(Violation.of(describe(rivals.get(0).call(), next.call()) + next.call().key + " for "
-                + Checker.millis(end - next.span().from()), all.stream().map(Holding::call).toArray(Call[]::new)));
+        violations.add(describe(rivals.get(0).call(), next.call(), end - next.span().from(),
+                all.stream().map(Holding::call).toArray(Call[]::new)));
     }
 
-    private static String describe(Call first, Call second) {
+    private static Violation describe(Call first, Call second, long nanos, Call[] all) {
+        String overlap = second.key + " for " + Checker.millis(nanos);
         if (first.role() == CallRole.READER || second.role() == CallRole.READER) {
-            return "A reader beside a writer of ";
+            return Violation.of(Rule.NO_READER_BESIDE_WRITER, "A reader beside a writer of " + overlap, all);
         }
         return switch (second.role()) {
-            case PERMIT -> "More than " + CallRole.PERMITS + " permits of ";
-            case LEADER -> "Two leaders of ";
-            default -> first.isSafeWork() ? "Overlapping work under " : "Two holders of ";
+            case PERMIT ->
+                    Violation.of(Rule.PERMIT_LIMIT, "More than " + CallRole.PERMITS + " permits of " + overlap, all);
+            case LEADER -> Violation.of(Rule.ONE_LEADER, "Two leaders of " + overlap, all);
+            default -> first.isSafeWork()
+                    ? Violation.of(Rule.NO_OVERLAPPING_WORK, "Overlapping work under " + overlap, all)
+                    : Violation.of(Rule.ONE_HOLDER, "Two holders of " + overlap, all);
         };
     }
 
@@ -77,7 +81,8 @@ final class MutualExclusionCheck {
             if (history.losesLocks(call.granted() - Calls.LONGEST_EXPIRY.toNanos(), event.nanos())) {
                 lostUpdates++;
             } else {
-                violations.add(Violation.of("The sum of the balances changed by " + event.number(), call));
+                violations.add(Violation.of(Rule.CONSTANT_SUM,
+                        "The sum of the balances changed by " + event.number(), call));
             }
         }
     }

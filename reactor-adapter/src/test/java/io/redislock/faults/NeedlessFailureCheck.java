@@ -41,12 +41,12 @@ final class NeedlessFailureCheck {
         history.callsByKey.forEach((key, calls) -> calls.forEach(call -> {
             call.first(Kind.UNAVAILABLE)
                     .filter(failure -> wasHealthyThroughout(call, failure) && !wasStuckOnALoop(call, failure, calls))
-                    .ifPresent(failure -> violations.add(Violation.of(
+                    .ifPresent(failure -> violations.add(Violation.of(Rule.NO_NEEDLESS_FAILURE,
                             "A call for " + key + " failed, although Redis answered", call)));
             call.first(Kind.LOST)
                     .filter(loss -> call.role() == CallRole.JOB && wasHealthyThroughout(call, loss)
                             && !wasGrantedLate(call))
-                    .ifPresent(loss -> violations.add(Violation.of(
+                    .ifPresent(loss -> violations.add(Violation.of(Rule.NO_NEEDLESS_LOSS,
                             "The renewed lease of " + key + " was lost, although Redis answered", call)));
         }));
         return violations;

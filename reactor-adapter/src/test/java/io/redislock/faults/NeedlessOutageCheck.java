@@ -32,7 +32,8 @@ final class NeedlessOutageCheck {
                 first = i;
                 scripts = 0;
             } else if (control && scripts++ == MAX_CONTROL_ROUND_TRIPS) {
-                outages.add(new Violation("No lock beside " + event.key() + " for 3 s, while plain Lettuce worked",
+                outages.add(new Violation(Rule.NO_NEEDLESS_OUTAGE,
+                        "No lock beside " + event.key() + " for 3 s, while plain Lettuce worked",
                         events.subList(first, i + 1)));
             }
         }

@@ -59,7 +59,7 @@ final class ReplacedPrimaryCheck {
         return history.stays.stream()
                 .filter(stay -> excused.longestOutside(stay.number(), stay.nanos()) > MAX_TIME_ON_OLD_PRIMARY.toNanos())
                 .findFirst()
-                .map(stay -> new Violation("A process was still on the old primary "
+                .map(stay -> new Violation(Rule.OLD_PRIMARY_IS_LEFT, "A process was still on the old primary "
                         + Checker.millis(stay.nanos() - stay.number()) + " after it was replaced", List.of(stay)));
     }
 }

@@ -1,6 +1,7 @@
 package io.redislock.faults;
 
 import io.lettuce.core.RedisException;
+import io.redislock.faults.Checker.Violation;
 import io.redislock.faults.Event.Kind;
 import io.redislock.faults.Servers.Scenario;
 import io.redislock.internal.protocol.HolderNote;
@@ -15,6 +16,7 @@ import java.util.Map;
 import java.util.Random;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
@@ -22,6 +24,7 @@ import java.util.stream.IntStream;
 /** Processes that use locks on new servers, while faults come in bursts. Between them all must work. */
 final class Round implements AutoCloseable {
 
+    private static final String HISTORY = "history";
     private static final int CLIENTS = 3;
     /** The client that keeps the shared schedulers and sleeps in handlers, during all faults and between them. */
     private static final int MISBEHAVING = 1;
@@ -44,23 +47,45 @@ final class Round implements AutoCloseable {
     private final Recorder recorder;
     private final Servers servers;
     private final Map<Integer, ClientProcess> clients = new ConcurrentHashMap<>();
+    /** Also those that were replaced. */
+    private final List<ClientProcess> everStarted = new CopyOnWriteArrayList<>();
+    private final AtomicBoolean over = new AtomicBoolean();
     private final AtomicInteger started = new AtomicInteger();
     private final ReplacedPrimaryCheck deposed = new ReplacedPrimaryCheck();
     private int played;
 
-    Round(Topology topology, long seed, Path folder) throws IOException {
+    private Round(Topology topology, long seed, Path folder) throws IOException {
         this.topology = topology;
         this.random = new Random(seed);
         this.folder = folder;
-        this.history = Files.createDirectory(folder.resolve("history"));
+        this.history = Files.createDirectory(folder.resolve(HISTORY));
         this.recorder = new Recorder(history, "faults");
         this.servers = topology.start();
     }
 
-    History run(Duration time) throws IOException {
+    /** Leaves the history and the clients' logs in the folder. A round that breaks off is checked as far as it got. */
+    static Report play(Topology topology, long seed, Path folder, Duration time) throws IOException {
+        List<Violation> unexpected = new ArrayList<>();
+        List<ClientProcess> clients = List.of();
+        try (Round round = new Round(topology, seed, folder)) {
+            clients = round.everStarted;
+            round.run(time);
+        } catch (RuntimeException | AssertionError failure) {
+            failure.printStackTrace();
+            unexpected.add(Violation.of(Rule.ROUND_COMPLETES, "The round broke off: " + failure));
+        }
+        for (ClientProcess client : clients) {
+            unexpected.addAll(client.violations());
+        }
+        History history = History.read(folder.resolve(HISTORY));
+        Checker checker = new Checker(history, RECOVERY);
+        checker.violations.addAll(unexpected);
+        return new Report(topology, seed, history, checker);
+    }
+
+    private void run(Duration time) {
         startMissing();
-        AtomicBoolean over = new AtomicBoolean();
-        CompletableFuture<Void> watch = CompletableFuture.runAsync(() -> watch(over));
+        CompletableFuture<Void> watch = CompletableFuture.runAsync(this::watch);
         List<Scenario> ofServers = servers.scenarios();
         List<Scenario> ofClients = scenariosOfClients();
         long end = System.nanoTime() + time.toNanos();
@@ -79,8 +104,6 @@ final class Round implements AutoCloseable {
         Servers.pause(RECOVERY.plusSeconds(1)); // by then no key may be left
         over.set(true);
         watch.join();
-        recorder.close();
-        return History.read(history);
     }
 
     /** Their start counts as a fault, because the first calls of a JVM take long. */
@@ -90,7 +113,7 @@ final class Round implements AutoCloseable {
             return begin(new Scenario("client starts", false, random -> {
                 for (int tries = 0; isMissing(client); tries++) {
                     if (tries == 5) {
-                        throw new IllegalStateException("A client does not start: see " + folder.resolve("log"));
+                        throw new IllegalStateException("A client does not start");
                     }
                     clients.put(client, start(client == 0, uris));
                 }
@@ -112,10 +135,13 @@ final class Round implements AutoCloseable {
     }
 
     private ClientProcess start(boolean openLoop, List<String> uris) {
-        List<String> arguments = new ArrayList<>(List.of(topology.name(), history.toString(),
-                "client-" + started.incrementAndGet(), folder.resolve("numbers").toString(), String.valueOf(openLoop)));
+        String name = "client-" + started.incrementAndGet();
+        List<String> arguments = new ArrayList<>(List.of(topology.name(), history.toString(), name,
+                folder.resolve("numbers").toString(), String.valueOf(openLoop)));
         arguments.addAll(uris);
-        return new ClientProcess(folder.resolve("log"), arguments.toArray(String[]::new));
+        ClientProcess client = new ClientProcess(Client.class, name, folder, arguments);
+        everStarted.add(client);
+        return client;
     }
 
     private Scenario any(List<Scenario> scenarios) {
@@ -174,7 +200,7 @@ final class Round implements AutoCloseable {
     }
 
     /** Records which keys there are, and when locks may have been lost because other servers have them. */
-    private void watch(AtomicBoolean over) {
+    private void watch() {
         Scenario otherOwners = new Scenario(OTHER_OWNERS, !topology.waitsForReplicas(), none -> { });
         String owners = servers.owners();
         long settled = System.nanoTime();
@@ -207,7 +233,9 @@ final class Round implements AutoCloseable {
     }
 
     @Override
-    public void close() {
+    public void close() throws IOException {
+        over.set(true);
+        recorder.close();
         clients.values().stream().filter(ClientProcess::isAlive).forEach(ClientProcess::kill);
         servers.close();
     }

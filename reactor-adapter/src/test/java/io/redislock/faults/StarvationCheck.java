@@ -49,7 +49,7 @@ final class StarvationCheck {
                 }
             }
             if (turns > MAX_TURNS) {
-                violations.add(new Violation(
+                violations.add(new Violation(Rule.NO_STARVATION,
                         "A call for " + call.key + " starved while another process had " + turns + " turns",
                         call.events));
             }

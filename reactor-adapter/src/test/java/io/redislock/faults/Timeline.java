@@ -49,9 +49,9 @@ final class Timeline {
 
     static String page(Report report) {
         History history = report.history();
-        List<Checker.Violation> violations = report.checker().violations;
+        List<Checker.Violation> violations = report.checker().smallestOfEachKind();
         List<String> keys = Stream.concat(
-                        violations.stream().map(violation -> violation.events().get(0).key()),
+                        violations.stream().flatMap(violation -> violation.events().stream().limit(1)).map(Event::key),
                         history.callsByKey.entrySet().stream()
                                 .sorted(Comparator.comparingInt(calls -> -calls.getValue().size()))
                                 .map(Map.Entry::getKey))
@@ -75,14 +75,17 @@ final class Timeline {
         }
         page.append("<span class=lost style=\"color:#c03030\">&#9660;</span> a holder is told of a loss &nbsp; "
                 + "<span style=\"color:#c03030\">&#9632;</span> a fault that may lose locks</p>\n").append(all);
-        report.checker().smallest().ifPresent(violation -> {
+        report.checker().smallestOfEachKind().forEach(violation -> {
+            page.append("<h2>").append(escaped(violation.what())).append("</h2>\n");
+            if (violation.events().isEmpty()) {
+                return;
+            }
             long first = violation.events().get(0).nanos();
             long last = violation.events().get(violation.events().size() - 1).nanos();
             long margin = Math.max(1_000_000, (last - first) / 10);
-            page.append("<h2>").append(escaped(violation.what())).append("</h2>\n").append(new Timeline(history,
-                            List.of(violation.events().get(0).key()), first - margin, last + margin))
+            page.append(new Timeline(history, List.of(violation.events().get(0).key()), first - margin, last + margin))
                     .append("<p>Grey lines are callers that wait.</p>\n<pre>")
-                    .append(escaped(report.counterexample())).append("</pre>\n");
+                    .append(escaped(report.counterexample(violation))).append("</pre>\n");
         });
         return page.append("</html>\n").toString();
     }

@@ -1,6 +1,7 @@
 package io.redislock.faults;
 
 import io.redislock.LockOptions;
+import java.util.Locale;
 
 /** Where Redis runs, and whether locks wait for its replicas. */
 enum Topology {
@@ -8,6 +9,11 @@ enum Topology {
     SINGLE, SENTINEL, CLUSTER, REDLOCK,
     /** Every lock waits for all replicas, so a failover excuses nothing. */
     SENTINEL_REPLICAS, CLUSTER_REPLICAS;
+
+    /** As in {@code -Dtopology}. */
+    String argument() {
+        return name().toLowerCase(Locale.ROOT).replace('_', '-');
+    }
 
     /** Whether there are fencing tokens. */
     boolean isFenced() {

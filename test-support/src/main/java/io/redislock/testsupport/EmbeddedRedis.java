@@ -4,7 +4,9 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A real {@code redis-server} 7.0.15 as a child process, without Docker. The program comes with the jar of
@@ -21,6 +23,8 @@ public final class EmbeddedRedis implements RedisServer {
     private static final String HOST = "127.0.0.1";
     private static final int PORTS_TO_TRY = 20;
     private static final Duration RESTART_WITHIN = Duration.ofSeconds(10);
+
+    private static volatile @Nullable Path keptLogs;
 
     private final int port;
     private final Path folder;
@@ -64,6 +68,11 @@ public final class EmbeddedRedis implements RedisServer {
                 OwnerOnlyFolder.delete(folder);
             }
         }
+    }
+
+    /** From now on, every server of this JVM appends its log to a file in this folder when it restarts or closes. */
+    public static void keepLogsIn(Path folder) {
+        keptLogs = folder;
     }
 
     private static EmbeddedRedis start(RedisConf conf, Path folder) throws IOException {
@@ -133,6 +142,7 @@ public final class EmbeddedRedis implements RedisServer {
     public synchronized void restart() {
         requireOpen("restart");
         kill();
+        keepLog();
         // The port must stay the same, and a program that uses it now may end soon.
         if (!Await.within(RESTART_WITHIN, this::startsAgain)) {
             throw new IllegalStateException("Another program has taken port " + port + " since the server ended");
@@ -164,10 +174,24 @@ public final class EmbeddedRedis implements RedisServer {
             // A paused process does not act on SIGTERM.
             resume();
             process.stop();
+            keepLog();
         } finally {
             process.kill();
             OwnerOnlyFolder.delete(folder);
             FreePort.release(port);
+        }
+    }
+
+    private void keepLog() {
+        Path kept = keptLogs;
+        if (kept == null) {
+            return;
+        }
+        try {
+            Files.write(kept.resolve((sentinel ? "sentinel-" : "redis-") + port + ".log"),
+                    Files.readAllBytes(process.log()), StandardOpenOption.CREATE, StandardOpenOption.APPEND);
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
         }
     }
 

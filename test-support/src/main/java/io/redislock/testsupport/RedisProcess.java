@@ -135,6 +135,10 @@ final class RedisProcess {
         }
     }
 
+    Path log() {
+        return log;
+    }
+
     long pid() {
         return process.pid();
     }
