@@ -5,7 +5,11 @@ import java.util.stream.Stream;
 
 import io.redislock.testsupport.RedisServer;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.context.annotation.Configurations;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.boot.test.util.TestPropertyValues;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.util.ClassUtils;
 
 /** Application contexts with the auto-configuration and what it builds on, on whichever Spring Boot is there. */
@@ -29,8 +33,21 @@ public final class Contexts {
 
     /** On this server, which a busy machine may keep from answering within the usual time. */
     public static ApplicationContextRunner on(RedisServer redis) {
-        return runner().withPropertyValues("spring.data.redis.url=" + redis.uri(),
-                "redislock.command-timeout=1m");
+        return runner().withPropertyValues(propertiesFor(redis));
+    }
+
+    /** Like {@link #on}, for a context that several tests share. The caller closes it. */
+    public static ConfigurableApplicationContext start(RedisServer redis, Class<?> beans, String... properties) {
+        AnnotationConfigApplicationContext context = new AnnotationConfigApplicationContext();
+        TestPropertyValues.of(propertiesFor(redis)).and(properties).applyTo(context);
+        context.register(beans);
+        context.register(Configurations.getClasses(AutoConfigurations.of(configurations())));
+        context.refresh();
+        return context;
+    }
+
+    private static String[] propertiesFor(RedisServer redis) {
+        return new String[] {"spring.data.redis.url=" + redis.uri(), "redislock.command-timeout=1m"};
     }
 
     private static Class<?>[] configurations() {

@@ -36,6 +36,7 @@ import kotlinx.coroutines.withContext
 import kotlinx.coroutines.withTimeoutOrNull
 import org.aopalliance.intercept.MethodInterceptor
 import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.AfterAll
 import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.params.ParameterizedTest
@@ -51,7 +52,7 @@ internal class LockedCoroutineWorkTest {
     enum class Form { SUSPENDING, FLOW, BOTH }
 
     private var key = UUID.randomUUID().toString()
-    private lateinit var application: ApplicationContext
+    private var application: ApplicationContext = shared
     private val locks get() = application.getBean(ReactiveRedisLocks::class.java)
     private val redis get() = application.getBean(StringRedisTemplate::class.java)
 
@@ -127,7 +128,7 @@ internal class LockedCoroutineWorkTest {
     @ParameterizedTest
     @EnumSource
     fun closeReleasesAfterFinally(form: Form) =
-        inApplication {
+        inApplication(ownApplication = true) {
             val work = SlowCleanUp()
             val call = async { runCatching { bean("transactional").call(form, work::run) } }
             work.begun.await()
@@ -167,7 +168,7 @@ internal class LockedCoroutineWorkTest {
 
     @Test
     fun adviceThatIsAddedLastStillRuns() =
-        inEachForm { bean, form ->
+        inEachForm(ownApplication = true) { bean, form ->
             val calls = AtomicInteger()
             (bean as Advised).addAdvice(MethodInterceptor { it.proceed().also { calls.incrementAndGet() } })
 
@@ -239,8 +240,11 @@ internal class LockedCoroutineWorkTest {
 
     private fun bean(name: String) = application.getBean(name, LockedFunctions::class.java)
 
-    private fun inEachForm(test: suspend CoroutineScope.(LockedFunctions, Form) -> Unit) =
-        withApplication {
+    private fun inEachForm(
+        ownApplication: Boolean = false,
+        test: suspend CoroutineScope.(LockedFunctions, Form) -> Unit,
+    ) =
+        withApplication(ownApplication) {
             for (name in listOf("plain", "transactional", "twoKeys")) {
                 for (form in Form.entries) {
                     key = UUID.randomUUID().toString()
@@ -250,17 +254,16 @@ internal class LockedCoroutineWorkTest {
             }
         }
 
-    private fun inApplication(test: suspend CoroutineScope.() -> Unit) = withApplication { bounded(test) }
+    private fun inApplication(ownApplication: Boolean = false, test: suspend CoroutineScope.() -> Unit) =
+        withApplication(ownApplication) { bounded(test) }
 
-    private fun withApplication(test: () -> Unit) {
-        Contexts
-            .on(RedisServer.shared())
-            .withPropertyValues("redislock.wait-at-most=1m", "redislock.close-timeout=30s")
-            .withUserConfiguration(CoroutineBeans::class.java)
-            .run { context ->
-                application = context
-                test()
-            }
+    /** A test that changes the application needs its own. */
+    private fun withApplication(own: Boolean, test: () -> Unit) {
+        if (!own) return test()
+        start().use { context ->
+            application = context
+            test()
+        }
     }
 
     private fun bounded(test: suspend CoroutineScope.() -> Unit) {
@@ -285,5 +288,21 @@ internal class LockedCoroutineWorkTest {
     open class NeverNull {
         @Locked("'key'", skipIfBusy = true)
         open suspend fun count(): Int = 1
+    }
+
+    companion object {
+        private val shared by lazy { start() }
+
+        private fun start() =
+            Contexts.start(
+                RedisServer.shared(),
+                CoroutineBeans::class.java,
+                "redislock.wait-at-most=1m",
+                "redislock.close-timeout=30s",
+            )
+
+        @JvmStatic
+        @AfterAll
+        fun close() = shared.close()
     }
 }
