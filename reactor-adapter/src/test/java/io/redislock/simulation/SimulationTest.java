@@ -22,13 +22,13 @@ class SimulationTest {
     /** The runs on other versions of the libraries and of the JDK choose further seeds. */
     @Test
     void fixedSeedsBreakNoRule() throws Exception {
-        assertNoRuleIsBroken(Long.getLong("redislock.firstSeed", 1), Integer.getInteger("redislock.seeds", 30));
+        assertNoRuleIsBroken(Long.getLong("redislock.firstSeed", 1), Integer.getInteger("redislock.seeds", 10));
     }
 
     @Test
     @Tag("slow")
     void furtherSeedsBreakNoRule() throws Exception {
-        assertNoRuleIsBroken(31, 120);
+        assertNoRuleIsBroken(11, 140);
     }
 
     @ParameterizedTest(name = "{1}")

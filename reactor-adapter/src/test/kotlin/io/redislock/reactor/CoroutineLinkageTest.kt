@@ -12,11 +12,14 @@ import net.bytebuddy.jar.asm.Opcodes
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.DynamicTest
 import org.junit.jupiter.api.DynamicTest.dynamicTest
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.TestFactory
 import org.junit.jupiter.api.extension.RegisterExtension
 
 /** The extensions on a version of kotlinx-coroutines that lacks one of the methods that they call. */
+@Tag("slow")
+@Tag("versions")
 internal class CoroutineLinkageTest {
 
     @TestFactory

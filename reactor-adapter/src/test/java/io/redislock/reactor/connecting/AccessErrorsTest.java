@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.function.BiFunction;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Named;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -105,6 +106,8 @@ class AccessErrorsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void releaseThatIsRefusedIsFalseAndNoError() {
         ReactiveRedisLocks locks = as("nodel");
         RedisLock lock = locks.acquire(key, LocksFixture.IMPATIENT).block(Await.PATIENCE);

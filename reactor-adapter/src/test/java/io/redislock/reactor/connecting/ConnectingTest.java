@@ -17,6 +17,7 @@ import java.util.function.Function;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Named;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -110,6 +111,8 @@ class ConnectingTest {
 
     @ParameterizedTest
     @MethodSource("ways")
+    @Tag("slow")
+    @Tag("versions")
     void serverThatDoesNotAnswerIsAnErrorWithinTheTimeoutOfTheUri(Way way) {
         RedisURI impatient = uri();
         impatient.setTimeout(Duration.ofMillis(300));
@@ -160,6 +163,8 @@ class ConnectingTest {
 
     @ParameterizedTest
     @MethodSource("waysWithoutBlocking")
+    @Tag("slow")
+    @Tag("versions")
     void connectsThatAreCancelledAtAnyMomentLeaveNoConnection(Way way) throws InterruptedException {
         long receivedBefore = received();
         Mono<ReactiveRedisLocks> connecting = way.apply(uri());

@@ -24,10 +24,13 @@ import java.net.SocketAddress;
 import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 
 /** Clients whose private fields are out of reach work, and one warning names what is lost. */
+@Tag("slow")
+@Tag("versions")
 class InaccessibleClientFieldsTest {
 
     private static final String WARNING = "The locks cannot read";

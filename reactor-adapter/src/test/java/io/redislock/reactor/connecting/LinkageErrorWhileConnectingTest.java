@@ -26,12 +26,15 @@ import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
 import org.junit.jupiter.params.provider.MethodSource;
 import reactor.core.publisher.Mono;
 
 /** A method is missing that the check before connecting does not know of. */
+@Tag("slow")
+@Tag("versions")
 class LinkageErrorWhileConnectingTest {
 
     enum Setup { OWN_ADDRESS, SEVERAL_ADDRESSES, SENTINEL, CLUSTER, REDLOCK, REPLACEABLE_CLIENT, FENCED_WRITES }

@@ -44,6 +44,8 @@ class PausedServerTest {
     private final String key = FIXTURE.freshKey();
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void renewedLeaseIsLostAtItsDeadlineWithoutTheServerAndItsWorkIsCancelled() {
         AtomicBoolean cancelled = new AtomicBoolean();
         long start = System.nanoTime();

@@ -13,6 +13,7 @@ import io.redislock.testsupport.FaultProxy;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Mono;
@@ -191,6 +192,8 @@ class ReconnectTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void takeThatTimedOutIsGivenBackWhenItsReplyComes() {
         ReactiveRedisLocks impatient = redis.locks(client, builder -> builder.defaults(IMPATIENT));
         proxy.delayReplies(NEVER);
@@ -204,6 +207,8 @@ class ReconnectTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void acquisitionThatCouldNotBeSentInTimeIsNeverSent() {
         Disconnects disconnects = Disconnects.of(client);
         proxy.refuse(true);

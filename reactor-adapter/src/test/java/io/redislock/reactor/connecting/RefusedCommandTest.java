@@ -11,6 +11,7 @@ import io.redislock.testsupport.RedisNode;
 import io.redislock.testsupport.ReplicatedRedis;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Mono;
@@ -50,6 +51,8 @@ class RefusedCommandTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void isNotSentAfterItsTimeoutEvenIfAnEarlierCopyMayHaveRun() {
         try (FaultProxy proxy = FaultProxy.to(node)) {
             ReactiveRedisLocks locks = FIXTURE.locks(FIXTURE.client(proxy.uri(), ClientOptions.create()),

@@ -42,6 +42,8 @@ class SlowServerTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void callsThatTimeOutBehindTheInFlightLimitAreNeverSent() {
         REDIS.server().pause();
         List<LockUnavailableException> failures = Flux.range(0, CALLS)
@@ -94,6 +96,8 @@ class SlowServerTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void longScriptFailsNoCall() {
         REDIS.reactiveRedis().eval("local t = redis.call('TIME')[1] + 2 while redis.call('TIME')[1] + 0 < t do end",
                 ScriptOutputType.STATUS).subscribe();

@@ -75,6 +75,8 @@ class UnreachableTest {
 
     /** The options would have them wait for a minute. */
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void everythingFailsAtOnceWhileTheServerIsKnownToBeAwayAndNothingIsEverBusy() {
         ReactiveRedisLocks locks = FIXTURE.locks(builder -> builder);
         RedisLock held = locks.acquire(key).block(Await.PATIENCE);
@@ -103,6 +105,8 @@ class UnreachableTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void clientWithAShorterTimeoutOfItsOwnEndsByThatAndWhatRunsLateIsReleased() {
         TimeoutOptions shorter = TimeoutOptions.enabled(Duration.ofMillis(500));
 
@@ -151,6 +155,8 @@ class UnreachableTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void clientWithALongerTimeoutOfItsOwnEndsByTheCommandTimeout() {
         ReactiveRedisLocks locks = FIXTURE.locks(client(ClientOptions.builder()
                 .timeoutOptions(TimeoutOptions.enabled(EXPIRY)).build()), builder -> builder);

@@ -23,6 +23,7 @@ import java.util.concurrent.locks.LockSupport;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -257,6 +258,8 @@ class FencedWritesTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void serverThatDoesNotAnswerIsUnavailableWithAnUnknownOutcome() {
         set("connects", 1); // to a Cluster only the first write does
         FIXTURE.server().pause();

@@ -24,6 +24,7 @@ import java.util.List;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -116,6 +117,8 @@ class FencingTokenTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void extensionAndRenewalLeaveItAsItIs() {
         LockOptions renewed = FENCED.expiry(Duration.ofSeconds(6)).autoRenew(Duration.ofMinutes(1));
         RedisLock lock = locks.acquire(key, renewed).block();

@@ -16,6 +16,7 @@ import java.util.Map;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
@@ -82,6 +83,8 @@ class DroppedHandleTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void handleThatAZipWithAnEmptyPartnerDropsIsReleasedAndLogged() {
         Sinks.Empty<Void> partner = Sinks.empty();
         Mono.zip(locks.acquire("key", RENEWED), partner.asMono()).subscribe();
@@ -106,6 +109,8 @@ class DroppedHandleTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void whatAHandleReturnsKeepsIt() {
         Mono<Boolean> release = locks.acquire("key", RENEWED).map(RedisLock::release).block();
         Mono<Boolean> extension = locks.acquire("second", RENEWED).map(lock -> lock.extend(PERIOD)).block();
@@ -133,6 +138,8 @@ class DroppedHandleTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void lockInUseThatOnlyItsDisposableReachesIsNotDropped() {
         Map<String, Publisher<?>> uses = uses(Mono.never());
         List<Disposable> working = uses.values().stream().map(use -> Flux.from(use).subscribe()).toList();

@@ -18,6 +18,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiConsumer;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -182,6 +183,8 @@ class HolderNewsTest {
 
     /** RESP2: the server tells nothing, so the next renewal finds out. */
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void holderThatIsNotToldLearnsAtItsNextRenewal() {
         ReactiveRedisLocks resp2 = FIXTURE.locks(FIXTURE.client(FIXTURE.server().uri(),
                 ClientOptions.builder().protocolVersion(ProtocolVersion.RESP2).build()), builder -> builder);

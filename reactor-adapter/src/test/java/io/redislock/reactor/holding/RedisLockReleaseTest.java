@@ -6,6 +6,7 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.Disposable;
@@ -50,6 +51,8 @@ class RedisLockReleaseTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void releaseAfterTheDeadlineStillDeletesAKeyThatTheServerKept() {
         RedisLock brief = FIXTURE.acquireBriefly(key + ":brief", Duration.ofSeconds(2));
         redis.set(brief.key(), brief.value());
@@ -124,6 +127,8 @@ class RedisLockReleaseTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void releaseOnAServerThatIsDownIsFalseInTimeWithoutErrorAndGoesOnUntilItIsBack() {
         String other = FIXTURE.freshKey();
         FIXTURE.put(other, "another", EXPIRY);

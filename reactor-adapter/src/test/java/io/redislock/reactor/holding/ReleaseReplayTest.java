@@ -14,6 +14,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -286,6 +287,8 @@ class ReleaseReplayTest {
     /** The process goes on releasing on the old primary for 1.5 s after the replica's promotion. */
     @ParameterizedTest(name = "{0} calls a second, after a harmless reconnect: {1}")
     @CsvSource({"3000, false", "4000, false", "4000, true"})
+    @Tag("slow")
+    @Tag("versions")
     void lostReleasesAreFreedWithinFiveSecondsUnderLoad(int rate, boolean afterReconnect) {
         load("before:", rate, Duration.ofSeconds(5));
         if (afterReconnect) {
@@ -384,6 +387,8 @@ class ReleaseReplayTest {
 
     @ParameterizedTest
     @CsvSource({"28, 16384", "32668, 64"})
+    @Tag("slow")
+    @Tag("versions")
     void memoryAndCommandsInFlightAreBounded(int keyLength, int remembered) {
         String prefix = "k".repeat(keyLength - 5);
         IntStream.range(0, remembered + 100).forEach(call -> release(prefix + (10_000 + call), OPTIONS));

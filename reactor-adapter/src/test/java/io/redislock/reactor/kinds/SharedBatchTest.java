@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Flux;
@@ -33,6 +34,8 @@ class SharedBatchTest {
     private final String key = FIXTURE.freshKey();
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void renewalsShareCalls() {
         AtomicInteger renewals = new AtomicInteger();
         ReactiveRedisLocks locks = FIXTURE.locks(builder -> builder.listener(new LockListener() {

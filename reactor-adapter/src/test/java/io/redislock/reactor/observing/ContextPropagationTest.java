@@ -10,6 +10,7 @@ import io.redislock.reactor.support.FaultyLockStore.Fault;
 import io.redislock.reactor.support.WorkExit;
 import io.redislock.testsupport.Await;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -58,6 +59,8 @@ class ContextPropagationTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void traceReachesTheReleaseAfterACancelledAcquisition() {
         store.latency(LONG_ENOUGH_TO_CANCEL);
 
@@ -91,6 +94,8 @@ class ContextPropagationTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void traceReachesTheReleaseAfterACancelledTake() {
         store.latency(LONG_ENOUGH_TO_CANCEL);
 
@@ -111,6 +116,8 @@ class ContextPropagationTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void renewalHasTheTraceOfTheAcquisitionAndAnExtensionItsOwn() {
         RedisLock lock = traced(locks.acquire("key", OPTIONS.expiry(Duration.ofSeconds(6)).autoRenew(MINUTE)))
                 .block(Await.PATIENCE);
@@ -126,6 +133,8 @@ class ContextPropagationTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void traceReachesTheReleaseOfALockThatWasLost() {
         StepVerifier.create(traced(locks.withLock("key", OPTIONS.expiry(Duration.ofSeconds(2)).noRenewal(),
                         lock -> seen.at("work").then(Mono.never()))))

@@ -11,6 +11,7 @@ import io.redislock.testsupport.Await;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.Disposable;
@@ -178,6 +179,8 @@ class LockMetricsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void leaseThatCouldNotBeExtendedIsSuspectOnceForEachEpisode() {
         RedisLock lock = LocksFixture.acquire(locks, key, IMPATIENT);
         FIXTURE.server().pause();
@@ -198,6 +201,8 @@ class LockMetricsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void releaseThatIsNotAnsweredHasFailedAndEndsTheHold() {
         RedisLock lock = LocksFixture.acquire(locks, key, IMPATIENT);
         FIXTURE.server().pause();

@@ -11,6 +11,7 @@ import io.redislock.testsupport.Await;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Mono;
@@ -61,11 +62,15 @@ class LossMetricsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void leaseThatRunsOutDuringTheWorkIsLostAsExpired() {
         isLost(locks.withLock(key, BRIEF.noRenewal(), lock -> Mono.never()), LockLoss.EXPIRED);
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void leaseThatNobodyReleasesIsLostAsExpiredAndStaysSo() {
         RedisLock lock = locks.acquire(key, BRIEF).block(Await.PATIENCE);
         Await.until("it is lost", () -> meters.hold("lost") == 1);

@@ -22,6 +22,7 @@ import java.util.List;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 
@@ -98,6 +99,8 @@ class OutagesOnRedisTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void cluster() {
         try (RedisCluster cluster = RedisCluster.start(3, 0);
                 RedisClusterClient shards = RedisClusterClient.create(cluster.uris().get(0))) {
@@ -106,6 +109,8 @@ class OutagesOnRedisTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void independentServers() {
         try (EmbeddedRedis second = EmbeddedRedis.start(); EmbeddedRedis third = EmbeddedRedis.start();
                 RedisClient toSecond = RedisClient.create(client.getResources(), second.uri());

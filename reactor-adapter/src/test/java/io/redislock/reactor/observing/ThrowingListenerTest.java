@@ -20,6 +20,7 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Mono;
@@ -98,6 +99,8 @@ class ThrowingListenerTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void lostLockCancelsItsWork() {
         assertThatThrownBy(() -> locks.withLock(key, OPTIONS.expiry(Duration.ofSeconds(2)).noRenewal(),
                 lock -> Mono.never()).block(Await.PATIENCE)).isInstanceOf(LockLostException.class);
@@ -108,6 +111,8 @@ class ThrowingListenerTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void releaseThatIsNotAnsweredIsRepeated() {
         RedisLock lock = LocksFixture.acquire(locks, key, LocksFixture.IMPATIENT);
         FIXTURE.server().pause();

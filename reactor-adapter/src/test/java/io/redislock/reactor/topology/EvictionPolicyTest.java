@@ -145,6 +145,8 @@ class EvictionPolicyTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void oneReachableServerOfRedlockIsChecked() {
         RedlockServers servers = deployment.closeAfterTest(new RedlockServers(3));
         servers.all.get(0).kill();

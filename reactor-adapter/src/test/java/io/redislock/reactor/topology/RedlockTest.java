@@ -45,6 +45,8 @@ class RedlockTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void lockOutlivesTheDeathOfAnyServer() {
         ReactiveRedisLocks locks = servers.locks(builder -> builder.defaults(PATIENT.commandTimeout(Duration.ofSeconds(4))));
         RedisLock lock = locks.acquire(key).block(Await.PATIENCE);

@@ -195,6 +195,8 @@ class RepliesOutOfStepTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void repliesAfterTheClientsOwnTimeoutAreNotOutOfStep() {
         startProxiedServer();
         RedisClient client = deployment.closeAfterTest(RedisClient.create(proxy.uri()));

@@ -81,6 +81,8 @@ class ProcessQueueTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void deadPredecessorIsSkipped() {
         queueBehind("waiting", Duration.ofSeconds(1));
         join(0);
@@ -97,6 +99,8 @@ class ProcessQueueTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void lastAttemptIsSentBehindAnyPredecessor() {
         queueBehind("waiting", Duration.ofHours(1));
         join(0, REDIS.locks(same -> same), WAITING.waitAtMost(Duration.ofSeconds(2)));
@@ -123,6 +127,8 @@ class ProcessQueueTest {
 
     @ParameterizedTest
     @ValueSource(ints = {1, 8})
+    @Tag("slow")
+    @Tag("versions")
     void processThatNeverWaitedLetsADistantOneIn(int callers) {
         REDIS.redis().del(key);
         FaultProxy proxy = REDIS.proxy();

@@ -53,6 +53,8 @@ class TrackingOverflowTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void attemptsOnTheDefaultDelayStayFewAndEachHasItsLock() {
         LockOptions schedule = LocksFixture.PATIENT.waitAtMost(LongWait.HOUR);
 
@@ -61,6 +63,8 @@ class TrackingOverflowTest {
 
     /** Here the server says nothing of what it forgets, because this connection's own commands made it forget. */
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void keysOfOneProcessAreHadByTheirScheduleAtTheLatest() {
         LockOptions schedule = LocksFixture.PATIENT.waitAtMost(LongWait.HOUR);
         keys.forEach(key -> FIXTURE.put(key, "foreign", LongWait.HOUR));
@@ -83,6 +87,8 @@ class TrackingOverflowTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void looksOfHoldersStayFewAndLoseNothing() {
         List<RedisLock> held = holdAll();
         FIXTURE.resetStats();

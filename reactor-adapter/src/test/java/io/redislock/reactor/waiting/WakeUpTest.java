@@ -17,6 +17,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.function.BiConsumer;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -69,6 +70,8 @@ class WakeUpTest {
 
     @ParameterizedTest
     @MethodSource("waysToFreeAKey")
+    @Tag("slow")
+    @Tag("versions")
     void keyThatAForeignClientFreesIsHadSoonWithAnExpiryOrWithout(
             BiConsumer<RedisCommands<String, String>, String> freeing) {
         for (SetArgs args : List.of(SetArgs.Builder.px(LongWait.HOUR.toMillis()), new SetArgs())) {

@@ -12,6 +12,7 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -96,6 +97,8 @@ class BlockingWorkTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void maximumHoldFailsTheCallAndKeepsTheKey() {
         LockOptions brief = LocksFixture.PATIENT.autoRenew(Duration.ofSeconds(2));
         CompletableFuture<?> result = begun(REDIS.locks().withLockCallable(key, brief, this::uninterruptible));

@@ -17,6 +17,7 @@ import java.util.TreeMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BiFunction;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Mono;
@@ -134,6 +135,8 @@ class ClosingTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void releaseThatIsRepeatedInTheBackgroundIsWaitedFor() {
         EventLog events = new EventLog();
         ReactiveRedisLocks closing = FIXTURE.locks(client, builder -> builder
@@ -151,6 +154,8 @@ class ClosingTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void attemptThatTimedOutIsWaitedForToo() {
         ReactiveRedisLocks closing = FIXTURE.locks(client, builder -> builder.closeTimeout(Await.PATIENCE));
         closing.query(key).block(Await.PATIENCE);
@@ -168,6 +173,8 @@ class ClosingTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void releaseOfALeaseThatWasLostBeforeIsWaitedForToo() {
         EventLog events = new EventLog();
         ReactiveRedisLocks closing = FIXTURE.locks(client, builder -> builder

@@ -16,6 +16,7 @@ import java.util.TreeMap;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BiFunction;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Flux;
@@ -101,6 +102,8 @@ class SignalThreadTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void timeoutsArriveOnTheSchedulerToo() {
         FaultProxy proxy = FIXTURE.proxy();
         ReactiveRedisLocks locks = FIXTURE.locks(builder -> builder

@@ -192,6 +192,8 @@ class SpareThreadsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void everyFunctionCanNestWhenAllSpareThreadsAreTaken() {
         int functions = POOL_SIZE + MAX_SPARE_THREADS;
         CyclicBarrier all = new CyclicBarrier(functions);

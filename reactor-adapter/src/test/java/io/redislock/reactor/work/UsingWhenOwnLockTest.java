@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -18,6 +19,8 @@ import reactor.core.publisher.Mono;
 import reactor.util.retry.Retry;
 
 /** The first argument of {@link RedisLock#usingWhen} asks for a lock that it has already; in virtual time. */
+@Tag("slow")
+@Tag("versions")
 class UsingWhenOwnLockTest {
 
     private static final Duration TENTH = Duration.ofMillis(100);

@@ -13,10 +13,13 @@ import java.util.Queue;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.scheduler.Schedulers;
 
 /** A configured scheduler that starts a task only when the test says so, in virtual time. */
+@Tag("slow")
+@Tag("versions")
 class WaitingHolderTest {
 
     private static final String WARNING = "for a thread";

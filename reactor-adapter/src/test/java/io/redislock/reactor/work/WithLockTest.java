@@ -12,6 +12,7 @@ import java.time.Duration;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.Disposable;
@@ -216,6 +217,8 @@ class WithLockTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void errorOfTheWorkStaysPrimaryWhenTheReleaseIsNotAnswered() {
         IllegalStateException failure = new IllegalStateException("the work failed");
 
@@ -227,6 +230,8 @@ class WithLockTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void workIsNotCalledWhenTheServerDoesNotAnswer() {
         AtomicInteger calls = new AtomicInteger();
         FIXTURE.server().pause();

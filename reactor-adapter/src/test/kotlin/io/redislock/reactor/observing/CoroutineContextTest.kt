@@ -39,6 +39,7 @@ import kotlinx.coroutines.reactor.awaitSingleOrNull
 import kotlinx.coroutines.reactor.mono
 import kotlinx.coroutines.withContext
 import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.extension.RegisterExtension
 import reactor.core.publisher.Hooks
@@ -120,6 +121,8 @@ internal class CoroutineContextTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun reactorContextReachesTheReleaseWhateverEndsTheBlock() = coroutineTest {
         withContext(ReactorContext(Context.of(SeenTrace.KEY, TRACE))) {
             failureOf<OwnFailure> { traced.locks.withLockAndAwait("key") { throw OwnFailure(1) } }

@@ -18,6 +18,7 @@ import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.RedisCluster;
 import io.redislock.testsupport.RedisServer;
 import io.redislock.testsupport.ReplicatedRedis;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledOnOs;
 import org.junit.jupiter.api.condition.OS;
@@ -114,6 +115,8 @@ class ConnectionKindsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void masterAndReplicasOfAConnectionFactory() {
         try (ReplicatedRedis redis = ReplicatedRedis.start(1)) {
             RedisStaticMasterReplicaConfiguration nodes = new RedisStaticMasterReplicaConfiguration(

@@ -14,6 +14,7 @@ import io.redislock.LockUnavailableException;
 import io.redislock.test.InMemoryLocks;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -171,6 +172,8 @@ class ProblemDetailsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void aCatchAllAdviceCanPassTheErrorsOfLocksOn() throws Exception {
         try (ConfigurableApplicationContext own = application(CatchAllAdvice.class).run()) {
             assertThat(get(own, "/controller/other").body()).contains("Something went wrong");
@@ -181,6 +184,8 @@ class ProblemDetailsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void aHandlerInPlaceOfSpringBootsGetsAllErrorsThatNoAdviceAnswers() throws Exception {
         Class<?> type = ClassUtils.resolveClassName(
                 ClassUtils.isPresent(SINCE_BOOT_4, null) ? SINCE_BOOT_4 : BEFORE_BOOT_4, null);

@@ -18,6 +18,7 @@ import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.FaultProxy;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.reactivestreams.Publisher;
 import org.springframework.boot.diagnostics.FailureAnalysis;
@@ -105,6 +106,8 @@ class RedisDownAtStartTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void redisThatDoesNotAnswerIsWaitedForAsLongAsSpringIsToldTo() {
         redis.restart();
         redis.pause();
@@ -182,6 +185,8 @@ class RedisDownAtStartTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void candidateIsElectedOnceRedisIsThere() {
         patient.run(context -> {
             CompletableFuture<Boolean> fenced = context.getBean(ReactiveRedisLocks.class)
@@ -195,6 +200,8 @@ class RedisDownAtStartTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void candidacyEndsWithAContextThatNeverReachedRedis() {
         patient.run(context -> {
             CompletableFuture<Void> candidacy = context.getBean(ReactiveRedisLocks.class)

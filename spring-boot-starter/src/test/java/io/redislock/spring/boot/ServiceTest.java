@@ -20,6 +20,7 @@ import java.time.temporal.ChronoUnit;
 import java.util.Map;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
@@ -87,6 +88,8 @@ class ServiceTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void healthIsDownWithinTheCommandTimeoutWhileRedisDoesNotAnswer() throws Exception {
         redis.pause();
         try {
@@ -107,6 +110,8 @@ class ServiceTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void aFullRedisIsNamedInTheLogAndTheHealthDetailsButNotToClients(CapturedOutput output) throws Exception {
         try (RedisClient outside = RedisClient.create(redis.uri())) {
             RedisCommands<String, String> admin = outside.connect().sync();
@@ -135,6 +140,8 @@ class ServiceTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void healthCanBeSwitchedOffAlone() {
         try (ConfigurableApplicationContext without = service("--management.health.redislock.enabled=false",
                 "--management.endpoint.health.group.readiness.include=readinessState", WITHOUT_WEB)) {
@@ -160,6 +167,8 @@ class ServiceTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void aServiceThatStartsWithoutRedisIsDownUntilRedisIsThere() throws Exception {
         EmbeddedRedis late = EmbeddedRedis.start();
         late.kill();
@@ -177,6 +186,8 @@ class ServiceTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void aServiceThatCannotReachRedisSaysSoInPlainWordsAndEnds(CapturedOutput output) {
         EmbeddedRedis gone = EmbeddedRedis.start();
         gone.kill();

@@ -133,6 +133,7 @@ internal class ChaptersTest {
     }
 
     @Test
+    @Tag("slow")
     fun leaseThatEndsIsALossInATestToo() = runTest {
         val brief = LockOptions.defaults().expiry(Duration.ofSeconds(2)).noRenewal()
 

@@ -19,6 +19,7 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.testsupport.Await;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -74,6 +75,7 @@ class RedissonTest {
 
     @ParameterizedTest
     @EnumSource(mode = EnumSource.Mode.EXCLUDE, names = "READ")
+    @Tag("slow")
     void neitherDeploymentLosesAnUpdate(RedissonLock type) {
         locksOfTheseTypesExcludeEachOtherInBothDeployments(type, type);
     }

@@ -10,6 +10,7 @@ import java.util.function.Function;
 
 import io.redislock.LockNotAcquiredException;
 import io.redislock.reactor.ReactiveRedisLocks;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Flux;
@@ -65,6 +66,7 @@ class CachedReportTest {
     }
 
     @Test
+    @Tag("slow")
     void whoWaitsInVainLooksOnceMore() {
         somebodyElseBuilds();
         // Written, but the lock is not released: its holder was paused, say.

@@ -13,6 +13,7 @@ import java.util.function.Function;
 import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.reactor.RedisLock;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Flux;
@@ -46,6 +47,7 @@ class ReindexingTest {
     }
 
     @Test
+    @Tag("slow")
     void watchedWorkIsCancelledWhenTheLockIsLostAndFails() {
         AtomicBoolean cancelled = new AtomicBoolean();
         Queue<String> indexed = new ConcurrentLinkedQueue<>();

@@ -7,6 +7,7 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisCluster;
 import java.time.Duration;
 import org.junit.jupiter.api.AutoClose;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Mono;
@@ -16,6 +17,8 @@ import static io.redislock.reactor.support.Deployment.uriForUser;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
 /** The URI of a Cluster client means to the locks what it means to Lettuce. */
+@Tag("slow")
+@Tag("versions")
 class ClusterUriTest {
 
     @AutoClose

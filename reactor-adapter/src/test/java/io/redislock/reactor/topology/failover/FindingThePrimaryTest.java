@@ -9,6 +9,7 @@ import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.FaultProxy;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -28,6 +29,8 @@ class FindingThePrimaryTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"+@all", "+@all -sentinel|master"})
+    @Tag("slow")
+    @Tag("versions")
     void sentinelThatMissedTheFailoverIsSkipped(String permissions) {
         EmbeddedRedis old = deployment.closeAfterTest(EmbeddedRedis.start());
         EmbeddedRedis promoted = deployment.closeAfterTest(EmbeddedRedis.start());
@@ -72,6 +75,8 @@ class FindingThePrimaryTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void nearerReplicaIsNotTakenForThePrimaryWhenTheAclDeniesTheProbe() {
         String user = "user app on >secret ~app:* -@all +evalsha +eval +get +set +pttl +pexpire +del";
         EmbeddedRedis primary = deployment.closeAfterTest(EmbeddedRedis.start(user));

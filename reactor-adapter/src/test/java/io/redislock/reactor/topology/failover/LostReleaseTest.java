@@ -48,6 +48,8 @@ class LostReleaseTest {
 
     @ParameterizedTest
     @EnumSource(ProtocolVersion.class)
+    @Tag("slow")
+    @Tag("versions")
     void releasesFollowAFailoverBehindOneAddress(ProtocolVersion protocol) {
         ReplicatedRedis redis = deployment.closeAfterTest(ReplicatedRedis.start(1));
         RedisNode replica = redis.nodes().get(1);

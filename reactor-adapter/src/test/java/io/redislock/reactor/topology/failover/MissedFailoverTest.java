@@ -51,6 +51,8 @@ class MissedFailoverTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void nearStaleSentinelDoesNotOvertakeADistantOneThatIsListedFirst() {
         EmbeddedRedis promoted = deployment.closeAfterTest(EmbeddedRedis.start());
         EmbeddedRedis stale = sentinel(deployment.closeAfterTest(EmbeddedRedis.start()), 0);

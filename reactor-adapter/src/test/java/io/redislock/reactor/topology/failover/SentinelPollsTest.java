@@ -38,6 +38,8 @@ class SentinelPollsTest {
     private final AtomicInteger polls = new AtomicInteger();
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void pollsHaveNoSpans() {
         AtomicInteger spans = new AtomicInteger();
         ObservationRegistry registry = ObservationRegistry.create();

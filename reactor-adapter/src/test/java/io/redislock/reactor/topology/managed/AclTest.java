@@ -51,6 +51,8 @@ class AclTest {
 
     @ParameterizedTest
     @EnumSource
+    @Tag("slow")
+    @Tag("versions")
     void singleServerWhoseConnectionsDie(Acl acl) {
         EmbeddedRedis server = deployment.closeAfterTest(EmbeddedRedis.start());
         grant(acl, List.of(server), "A database");

@@ -29,6 +29,7 @@ import java.util.List;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Nested;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -53,6 +54,8 @@ class ManagedServicesTest {
     }
 
     @Nested
+    @Tag("slow")
+    @Tag("versions")
     class WithoutTrackingAndPubSub extends ManagedServiceContract {
 
         @Override
@@ -67,6 +70,8 @@ class ManagedServicesTest {
     }
 
     @Nested
+    @Tag("slow")
+    @Tag("versions")
     class Resp2 extends ManagedServiceContract {
 
         @Override
@@ -84,6 +89,8 @@ class ManagedServicesTest {
     }
 
     @Nested
+    @Tag("slow")
+    @Tag("versions")
     class OneReplica extends ManagedServiceContract {
 
         @Override

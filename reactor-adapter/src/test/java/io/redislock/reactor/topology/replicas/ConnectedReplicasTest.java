@@ -137,6 +137,8 @@ class ConnectedReplicasTest {
 
     /** The primary lists it with offset 0, like one that loads. */
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void replicaThatFrozeBeforeTheFirstWriteCounts() {
         EmbeddedRedis primary = primary();
         EmbeddedRedis replica = syncedReplica(primary);
@@ -150,6 +152,8 @@ class ConnectedReplicasTest {
 
     /** It stays in touch without making progress, like one that loads. */
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void laggingReplicaCounts() {
         EmbeddedRedis primary = primary();
         EmbeddedRedis replica = syncedReplica(primary);

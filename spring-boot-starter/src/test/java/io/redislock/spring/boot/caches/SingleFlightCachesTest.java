@@ -20,6 +20,7 @@ import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -79,6 +80,8 @@ class SingleFlightCachesTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
+    @Tag("slow")
+    @Tag("versions")
     void evictionDuringAStampedeCausesOneMoreBuild(boolean onTheBuilder) {
         instance.run(one -> instance.run(two -> instance.run(three -> {
             List<ApplicationContext> all = List.of(one, two, three);

@@ -62,6 +62,8 @@ class FactoryRestartTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void masterBehindASentinel() {
         try (EmbeddedRedis sentinel = EmbeddedRedis.start("sentinel monitor main 127.0.0.1 " + redis.port() + " 1")) {
             followsNewPasswords(Contexts.runner().withPropertyValues("spring.data.redis.sentinel.master=main",
@@ -79,6 +81,8 @@ class FactoryRestartTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void staticMasterAndReplicas() {
         followsNewPasswords(Contexts.runner().withBean(LettuceConnectionFactory.class, () ->
                 new LettuceConnectionFactory(new RedisStaticMasterReplicaConfiguration(redis.host(), redis.port()))),
@@ -88,6 +92,8 @@ class FactoryRestartTest {
     /** Without Spring Boot's resources, stopping also ends the threads of the client. */
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
+    @Tag("slow")
+    @Tag("versions")
     void factoryThatOwnsItsThreads(boolean publishOnScheduler) {
         ClientOptions options = ClientOptions.builder().publishOnScheduler(publishOnScheduler).build();
         followsNewPasswords(Contexts.runner().withBean(LettuceConnectionFactory.class, () ->
@@ -175,6 +181,8 @@ class FactoryRestartTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void locksThatNeverReachedRedisConnectWithTheNewClient() {
         try (EmbeddedRedis guarded = EmbeddedRedis.start("requirepass right")) {
             Contexts.runner().withPropertyValues("redislock.fail-fast=false",

@@ -145,6 +145,8 @@ class OwnEventLoopsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void aFactoryThatIsSwappedForAnotherIsFollowedWhileTheFirstStillRuns() {
         Refreshable scope = new Refreshable(start(Topology.STANDALONE));
         LettuceConnectionFactory first = scope.target;

@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.springframework.data.redis.core.StringRedisTemplate;
 import reactor.core.publisher.Flux;
@@ -33,6 +34,8 @@ class CommandObservationsTest {
     private final List<String> observed = new CopyOnWriteArrayList<>();
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void helperCommandsAreNotObserved() {
         contend();
 

@@ -11,6 +11,7 @@ import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -27,6 +28,8 @@ import reactor.core.publisher.Mono;
  * Which of the application's lifecycle beans stop before the locks, and which after them. Each test defines its beans
  * in the order in which it names them, and all of them before the starter's.
  */
+@Tag("slow")
+@Tag("versions")
 class StopOrderNeighborsTest {
 
     private static final String BEFORE = "before the locks";

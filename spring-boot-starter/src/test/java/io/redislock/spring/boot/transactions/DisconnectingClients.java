@@ -22,6 +22,7 @@ import io.r2dbc.spi.ConnectionFactory;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.springframework.context.ConfigurableApplicationContext;
@@ -55,6 +56,8 @@ abstract class DisconnectingClients {
     abstract void register(GenericApplicationContext beans, DatabaseClient database);
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void noUpdateIsLostOnH2() {
         run("r2dbc:h2:mem:///counter", Mono.delay(Duration.ofMillis(5)), 200);
     }

@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -162,6 +163,8 @@ class FinishingWorkTest extends DeadlineFixture {
 
     @ParameterizedTest
     @FieldSource("UNRELATED_WORK")
+    @Tag("slow")
+    @Tag("versions")
     void commitIgnoresWorkThatNeverUsesItsConnection(Owner owner, String kind) {
         run(() -> {
             startAndTimeOut(owner, unrelatedWork(kind), Mono.empty());
@@ -172,6 +175,8 @@ class FinishingWorkTest extends DeadlineFixture {
 
     @ParameterizedTest
     @FieldSource("UNRELATED_WORK")
+    @Tag("slow")
+    @Tag("versions")
     void rollbackIgnoresWorkThatNeverUsesItsConnection(Owner owner, String kind) {
         run(() -> {
             startAndTimeOut(owner, unrelatedWork(kind), soldOut());
@@ -204,6 +209,8 @@ class FinishingWorkTest extends DeadlineFixture {
     /** The job might be waiting for a row that the transaction has locked. */
     @ParameterizedTest
     @EnumSource(names = {"UNDER_A_LOCK", "OUTSIDE_ANY_LOCK"})
+    @Tag("slow")
+    @Tag("versions")
     void rollbackGivesUpOnAJobThatIsNeverCancelled(Owner owner) {
         run(() -> {
             startAndTimeOut(owner, startedWithoutAwaiting(finishing(work)).then(Mono.never()), soldOut());
@@ -253,6 +260,8 @@ class FinishingWorkTest extends DeadlineFixture {
 
     @ParameterizedTest
     @FieldSource("LOSSES")
+    @Tag("slow")
+    @Tag("versions")
     void lossEndsTheWaitEvenIfTheWorkDoesNotStop(Owner owner, String loss) {
         run(() -> {
             startAndTimeOut(owner, finishing(locks.withLockCallable("other", lock -> block())), soldOut());

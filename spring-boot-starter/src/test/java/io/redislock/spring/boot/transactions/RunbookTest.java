@@ -89,6 +89,8 @@ class RunbookTest extends TransactionFixture {
 
     @ParameterizedTest
     @ValueSource(strings = {"/", "?key="})
+    @Tag("slow")
+    @Tag("versions")
     void percentEncodedKeyIsShownAndRevoked(String form) {
         try (ConfigurableApplicationContext holder = instance("redislock.revoke-endpoint=true")) {
             for (String key : List.of("a b", "a;b?c#d", "a.json", "a%41", "100%", "/a", "a/", "https://a/b", "a,b+&")) {

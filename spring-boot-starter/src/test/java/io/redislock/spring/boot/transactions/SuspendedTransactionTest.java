@@ -9,6 +9,7 @@ import java.util.LinkedHashSet;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -21,6 +22,8 @@ import reactor.core.publisher.Sinks;
 import reactor.util.context.ContextView;
 
 /** Under a lock, a nested transactional call sees what it would in plain Spring, and leaves its caller's alone. */
+@Tag("slow")
+@Tag("versions")
 class SuspendedTransactionTest extends TransactionFixture {
 
     private static final String SESSION = "session";

@@ -6,6 +6,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.spring.boot.support.FlushedLog;
 import io.redislock.testsupport.Await;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -15,6 +16,8 @@ import org.springframework.boot.test.system.OutputCaptureExtension;
 
 /** Several keys, a read lock and a joined lease cover a transaction as the ordinary lock does. */
 @ExtendWith(OutputCaptureExtension.class)
+@Tag("slow")
+@Tag("versions")
 class TransactionLockKindsTest extends TransactionFixture {
 
     private static final String WARNING = "which commits after the lock";

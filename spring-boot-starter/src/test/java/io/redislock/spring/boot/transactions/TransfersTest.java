@@ -23,6 +23,7 @@ import io.redislock.testsupport.Documentation;
 import io.redislock.testsupport.RedisServer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.context.ApplicationContext;
@@ -97,6 +98,8 @@ class TransfersTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void maximumHoldRollsBackAndIsNotRetried() {
         runner.withPropertyValues("redislock.auto-renew=1s").run(context -> {
             assertFails(transfer(context, 30), LockLostException.class);

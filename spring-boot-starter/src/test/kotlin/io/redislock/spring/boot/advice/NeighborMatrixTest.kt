@@ -52,6 +52,8 @@ internal class NeighborMatrixTest {
     fun withTheTransactionDeclaredFirst() = verify(application(transactionFirst = true), pairs(Neighbor.TRANSACTION))
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun withARemoteCache() = verify(application().withPropertyValues("remote-cache=true"), pairs(Neighbor.CACHE))
 
     private fun pairs(with: Neighbor) = Neighbor.combinations().filter { it.size == 2 && with in it }

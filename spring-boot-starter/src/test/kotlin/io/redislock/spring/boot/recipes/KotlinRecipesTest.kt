@@ -23,6 +23,7 @@ import kotlinx.coroutines.test.runCurrent
 import kotlinx.coroutines.test.runTest
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.Assertions.assertTrue
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.assertThrows
 import org.mockito.Mockito.mock
@@ -61,6 +62,8 @@ internal class KotlinRecipesTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun paymentFinishesAfterItsRequestIsCancelled() {
         var charges = 0
         val begun = CompletableDeferred<Unit>()

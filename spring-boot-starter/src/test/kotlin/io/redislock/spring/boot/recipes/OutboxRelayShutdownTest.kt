@@ -12,6 +12,7 @@ import java.util.function.Supplier
 import kotlinx.coroutines.CompletableDeferred
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.AfterEach
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.extension.ExtendWith
 import org.springframework.boot.test.system.CapturedOutput
@@ -23,6 +24,8 @@ import reactor.core.publisher.Mono
 
 /** Stops a context that runs the leader of the manual's Kotlin page, on a real Redis. */
 @ExtendWith(OutputCaptureExtension::class)
+@Tag("slow")
+@Tag("versions")
 internal class OutboxRelayShutdownTest {
     private val prefix = UUID.randomUUID()
 

@@ -9,6 +9,7 @@ import kotlinx.coroutines.awaitCancellation
 import kotlinx.coroutines.withTimeout
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.AfterEach
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.springframework.boot.Banner
 import org.springframework.boot.WebApplicationType
@@ -37,6 +38,8 @@ internal class OutboxRelayTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun survivesAnErrorAndATimeout() {
         val failing = Outbox {
             when (batches.incrementAndGet()) {

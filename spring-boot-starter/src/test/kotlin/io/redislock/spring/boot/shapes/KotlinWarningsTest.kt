@@ -7,6 +7,7 @@ import kotlinx.coroutines.flow.flow
 import kotlinx.coroutines.reactor.awaitSingle
 import kotlinx.coroutines.reactor.mono
 import kotlinx.coroutines.yield
+import org.junit.jupiter.api.Tag
 import org.springframework.beans.factory.annotation.Autowired
 import org.springframework.context.annotation.Lazy
 import org.springframework.web.reactive.function.server.ServerResponse
@@ -15,6 +16,8 @@ import org.springframework.web.reactive.function.server.bodyValueAndAwait
 import reactor.core.publisher.Mono
 
 /** Kotlin that compiles, starts and yet runs unlocked, each followed by its correct twins. */
+@Tag("slow")
+@Tag("versions")
 class KotlinWarningsTest : WarningsContract() {
     abstract class Payments {
         @Locked(Body.KEY)

@@ -18,6 +18,7 @@ import kotlinx.coroutines.reactor.awaitSingleOrNull
 import kotlinx.coroutines.reactor.mono
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.AfterEach
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.EnumSource
@@ -38,6 +39,8 @@ import reactor.core.publisher.Sinks
  * A nested stream with a transaction of its own, in the cases that [SameAsSpringTest] cannot have: after a cancel, or
  * with a consumer that runs beside the stream. The caller's transaction is number 1.
  */
+@Tag("slow")
+@Tag("versions")
 internal class StreamTransactionTest {
     enum class Caller { UNDER_A_LOCK, OUTSIDE_ANY_LOCK }
 

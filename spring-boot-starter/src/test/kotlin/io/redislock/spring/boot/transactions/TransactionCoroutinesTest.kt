@@ -14,6 +14,7 @@ import kotlinx.coroutines.reactor.awaitSingleOrNull
 import kotlinx.coroutines.reactor.mono
 import kotlinx.coroutines.withContext
 import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.ValueSource
@@ -38,6 +39,8 @@ internal class TransactionCoroutinesTest : TransactionFixture() {
 
     @ParameterizedTest
     @ValueSource(strings = ["suspend", "called", "flow"])
+    @Tag("slow")
+    @Tag("versions")
     fun cancelDuringTheCommitWaitsForIt(kind: String) {
         runner().withBean(Ledger::class.java).run { context ->
             steps.pause("commit")
@@ -50,6 +53,8 @@ internal class TransactionCoroutinesTest : TransactionFixture() {
 
     @ParameterizedTest
     @ValueSource(strings = ["suspend", "called", "joined", "savepoint", "flow", "called flow"])
+    @Tag("slow")
+    @Tag("versions")
     fun rollbackWaitsForTheCoroutine(kind: String) {
         runner().withBean(Ledger::class.java).run { context ->
             val ledger = context.getBean(Ledger::class.java)
