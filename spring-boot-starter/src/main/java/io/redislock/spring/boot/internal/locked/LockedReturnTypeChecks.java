@@ -47,7 +47,7 @@ final class LockedReturnTypeChecks {
                 + type.getSimpleName() + " requires one";
         String remedy = "Return a nullable type, Unit or a publisher that may be empty, or remove skipIfBusy.";
         // A warning is not enough for a type such as Kotlin's Int, because the caller would unbox the null.
-        if (ClassUtils.isPrimitiveOrWrapper(type) && !ClassUtils.isVoidType(type)) {
+        if (ClassUtils.isPrimitiveOrWrapper(type) && type != void.class && type != Void.class) {
             throw LockedMethod.refused(method, finding, remedy, null);
         }
         warnings.warnOnce(finding, remedy);
