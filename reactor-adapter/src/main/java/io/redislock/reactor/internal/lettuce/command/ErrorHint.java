@@ -34,7 +34,8 @@ public final class ErrorHint {
                     + "keys that it writes: see ACL SETUSER";
         }
         if (kind == RedisErrorKind.MOVED || kind == RedisErrorKind.ASK) {
-            return ". This server belongs to a Redis Cluster: make the locks with a RedisClusterClient";
+            return ". This server belongs to a Redis Cluster: make the locks with a RedisClusterClient. In Spring "
+                    + "Boot, set redislock.connection.cluster=true beside the URL, or spring.data.redis.cluster.nodes";
         }
         if (error.startsWith("ERR unknown command")) {
             return Unavailable.NEEDS_SCRIPTS;
