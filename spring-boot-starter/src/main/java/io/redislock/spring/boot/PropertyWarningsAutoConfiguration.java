@@ -15,9 +15,9 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
-import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.InitializingBean;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanDefinition;
@@ -27,6 +27,7 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.context.properties.ConfigurationPropertiesBindHandlerAdvisor;
 import org.springframework.boot.context.properties.bind.DataObjectPropertyName;
 import org.springframework.boot.context.properties.source.ConfigurationPropertyName;
+import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Lazy;
@@ -43,13 +44,13 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
 
     private final Environment environment;
     private final ObjectProvider<RedisLockProperties> properties;
-    private final BeanFactory beans;
+    private final ApplicationContext context;
 
     PropertyWarningsAutoConfiguration(Environment environment, ObjectProvider<RedisLockProperties> properties,
-            BeanFactory beans) {
+            ApplicationContext context) {
         this.environment = environment;
         this.properties = properties;
-        this.beans = beans;
+        this.context = context;
     }
 
     /**
@@ -97,10 +98,12 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
     }
 
     private void warnIfUrlUnused() {
-        if (new ConnectionProperties(environment).isAnySet() && !beans.containsBean(LocksLifecycle.BEAN_NAME)
-                && !beans.containsBean(InMemoryLocksConfiguration.BEAN_NAME)) {
-            LOG.warn("redislock.connection.url is unused: it applies only to the starter's ReactiveRedisLocks bean, "
-                    + "and not to one that the application defines.");
+        ConnectionProperties connection = new ConnectionProperties(environment);
+        boolean used = Stream.iterate(context, Objects::nonNull, ApplicationContext::getParent).anyMatch(owner ->
+                owner.containsLocalBean(LocksLifecycle.BEAN_NAME) && connection.hasSameUrlAs(owner.getEnvironment()));
+        if (connection.isAnySet() && !used && !context.containsBean(InMemoryLocksConfiguration.BEAN_NAME)) {
+            LOG.warn("redislock.connection.url is unused: it does not apply to a ReactiveRedisLocks bean that the "
+                    + "application or a parent context defines.");
         }
     }
 

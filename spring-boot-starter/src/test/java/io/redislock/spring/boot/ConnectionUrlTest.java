@@ -164,6 +164,16 @@ class ConnectionUrlTest {
     }
 
     @Test
+    void childContextIsWarnedOnlyOfAUrlThatDiffersFromItsParents(CapturedOutput log) {
+        String url = URL + RedisServer.shared().uri();
+        runner.withPropertyValues(url).run(parent -> {
+            runner.withParent(parent).run(child -> assertThat(log).doesNotContain("is unused"));
+            runner.withParent(parent).withPropertyValues(url + "/1")
+                    .run(child -> assertThat(log).containsOnlyOnce("is unused"));
+        });
+    }
+
+    @Test
     void qualifierBesideTheUrlFailsTheStartup() {
         runner.withPropertyValues(URL + RedisServer.shared().uri()).withUserConfiguration(Qualified.class)
                 .run(context -> assertThat(context).getFailure().hasMessageContainingAll("redislock.connection",

@@ -41,6 +41,10 @@ public final class ConnectionProperties {
                 || unknownNames().findAny().isPresent();
     }
 
+    public boolean hasSameUrlAs(Environment other) {
+        return read(PREFIX.append("url")).equals(new ConnectionProperties(other).read(PREFIX.append("url")));
+    }
+
     /** A warning would not do: with an ignored {@code port} or {@code database}, the locks are in the wrong place. */
     void requireKnownNames() {
         unknownNames().findFirst().ifPresent(name -> {

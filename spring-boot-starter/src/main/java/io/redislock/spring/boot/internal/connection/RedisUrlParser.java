@@ -29,7 +29,7 @@ final class RedisUrlParser {
     private static final String PARAMETER = "(?:(?:db|database)=\\d+|timeout=\\d+(?:[num]s|[smhd])?"
             + "|(?i:clientName|libraryName|libraryVersion|verifyPeer|sentinelMasterId)=[^&;#]+)";
     private static final Pattern OPTIONS =
-            Pattern.compile("(?:/\\d*)?(?:\\?" + PARAMETER + "(?:[&;]" + PARAMETER + ")*)?(?:#.+)?");
+            Pattern.compile("(?:/\\d*)?(?:\\?" + PARAMETER + "(?:[&;]" + PARAMETER + ")*)?(?:#[^/?&=]+)?");
     private static final Pattern PRIMARY_NAME = Pattern.compile("(?i)#.|sentinelMasterId=");
     private static final int MAX_PORT = 65_535;
 
@@ -81,7 +81,7 @@ final class RedisUrlParser {
             // The error below replaces it.
         }
         throw mistake("has an invalid database number, parameter or primary name",
-                "Write them as in redis://host:6379/2?timeout=5s&clientName=shop. For TLS, begin with rediss://.");
+                "Write them in this order: /2?timeout=5s&clientName=shop#primary-name. For TLS, begin with rediss://.");
     }
 
     private static RedisURI withAddress(RedisURI template, String address) {

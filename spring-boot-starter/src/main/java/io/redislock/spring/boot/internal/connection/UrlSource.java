@@ -69,6 +69,7 @@ public final class UrlSource implements RedisSource {
 
     @Override
     public String settings() {
-        return "redislock.connection";
+        return "redislock.connection" + (seeds.get(0).getSentinels().isEmpty() ? ""
+                : " (Sentinels that require a password need a @RedisLockConnectionFactory instead)");
     }
 }

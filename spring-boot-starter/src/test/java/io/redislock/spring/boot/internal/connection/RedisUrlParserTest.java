@@ -83,6 +83,8 @@ class RedisUrlParserTest {
             redis://h#secret                 | false | not a Sentinel URL
             redis-sentinel://:secret@h       | false | name of the primary
             redis-sentinel://h#main          | true  | cluster is true
+            redis-sentinel://h#m?x=secret    | false | in this order
+            redis-sentinel://h#m/2           | false | in this order
             redis://h/secret                 | false | database
             redis://h/99999999999            | false | database
             redis://h?password=secret        | false | parameter
