@@ -7,7 +7,9 @@ import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 
@@ -38,6 +40,8 @@ public final class InFlightLimiter {
      * duration, and is fast only with few queues.
      */
     private static final int TIMEOUT_ROUNDING_STEPS = 32;
+    /** After a stall, tens of thousands can have too little time left. Failing them all would block the event loop. */
+    private static final int MAX_REFUSALS_PER_REPLY = 16;
 
     private final TimeSource time;
     private final Executor replyExecutor;
@@ -49,6 +53,9 @@ public final class InFlightLimiter {
     private final CommandQueue urgentQueue = new CommandQueue();
     @GuardedBy("this")
     private final CommandQueue outageBacklog = new CommandQueue();
+    /** These commands are never sent, and fail when their timers fire. */
+    @GuardedBy("this")
+    private final CommandQueue leftToTimeOut = new CommandQueue();
     @GuardedBy("this")
     private final ServerStallClock stallClock = new ServerStallClock();
     @GuardedBy("this")
@@ -128,7 +135,7 @@ public final class InFlightLimiter {
     synchronized boolean tryRescheduleTimeout(QueuedCommand command) {
         long left = Math.min(remainingTimeoutNanos(command),
                 command.maxWaitNanos - (time.nanoTime() - command.stateEnteredNanos));
-        if (command.queue == null || left <= 0) {
+        if (command.queue == null || command.queue == leftToTimeOut || left <= 0) {
             return false;
         }
         deadlines.set(command, roundTimeoutDown(command, Math.max(left, timeoutRoundingStep(command))),
@@ -213,12 +220,12 @@ public final class InFlightLimiter {
         }
         // Commands with too little time left fail only after the others have been sent, so that a slow error handler
         // cannot delay the sending.
-        Steps refusals = new Steps();
+        List<Runnable> refusals = new ArrayList<>();
         for (Runnable step = dequeueNextSendOrRefusal(refusals); step != null; step =
                 dequeueNextSendOrRefusal(refusals)) {
             Steps.run(step);
         }
-        refusals.run();
+        refusals.forEach(Steps::run);
     }
 
     @GuardedBy("this")
@@ -239,18 +246,25 @@ public final class InFlightLimiter {
         return first == null && 2 * inFlight < inFlightLimit.limit() ? outageBacklog.first() : first;
     }
 
-    private synchronized @Nullable Runnable dequeueNextSendOrRefusal(Steps refusals) {
+    private synchronized @Nullable Runnable dequeueNextSendOrRefusal(List<Runnable> refusals) {
         QueuedCommand next = peekNextCommand();
         if (next == null || inFlight >= inFlightLimit.limit()) {
             sendingQueued = false;
             return null;
         }
         boolean urgent = next.queue == urgentQueue;
-        tryRemoveFromQueue(next);
         if (remainingTimeoutNanos(next) <= Math.min(2 * inFlightLimit.latencyAtLimitNanos(),
                 next.timeoutNanos / 4 * 3)) {
-            return () -> refusals.then(next::failAsNotSent);
+            if (refusals.size() < MAX_REFUSALS_PER_REPLY) {
+                tryRemoveFromQueue(next);
+                refusals.add(next::failAsNotSent);
+            } else {
+                Objects.requireNonNull(next.queue).remove(next);
+                leftToTimeOut.addLast(next);
+            }
+            return () -> { };
         }
+        tryRemoveFromQueue(next);
         markInFlight(next, time.nanoTime());
         lastWasUrgent = urgent;
         Duration left = roundTimeoutDown(next, remainingTimeoutNanos(next));

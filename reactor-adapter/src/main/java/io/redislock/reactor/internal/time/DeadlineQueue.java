@@ -16,6 +16,9 @@ final class DeadlineQueue implements Runnable {
     /** After this many steps from the end of the queue a deadline is scheduled on its own. */
     private static final int MOST_STEPS = 64;
 
+    /** In a surge, a hundred thousand timeouts can be due at once, and the renewals need the same thread. */
+    private static final int MOST_DEADLINES_PER_TASK = 256;
+
     /** One of Reactor's tasks that is this late was dropped, or its thread is blocked and another may be free. */
     private static final long OVERDUE_NANOS = Duration.ofMillis(500).toNanos();
 
@@ -94,7 +97,11 @@ final class DeadlineQueue implements Runnable {
     @Override
     public void run() {
         long startNanos = time.nanoTime();
-        for (Deadline due = nextDue(startNanos); due != null; due = nextDue(startNanos)) {
+        for (int fired = 0; fired < MOST_DEADLINES_PER_TASK; fired++) {
+            Deadline due = nextDue(startNanos);
+            if (due == null) {
+                return;
+            }
             try {
                 due.due();
             } catch (Throwable thrown) {
@@ -102,6 +109,7 @@ final class DeadlineQueue implements Runnable {
                 throw thrown;
             }
         }
+        arm(time.nanoTime()); // behind the other tasks that are due
     }
 
     /** Ends the task as soon as no deadline is set. */

@@ -273,6 +273,30 @@ class InFlightLimiterTest {
         assertThat(backlog).allMatch(call -> call.outcomes == 1);
     }
 
+    @ParameterizedTest
+    @ValueSource(ints = {0, 10})
+    void replyAfterAStallFailsFewCallsAndTheirTimersFailTheRest(int waitSeconds) {
+        wait = Duration.ofSeconds(waitSeconds);
+        roundTripNanos = SECOND / 4;
+        burst(5000);
+        while (inTime + late + notSent < 5000) { // lets the limiter learn how long a reply takes
+            time.advanceTimeBy(Duration.ofMillis(1));
+        }
+        freeAtNanos = now() + SECOND * 16 / 10;
+        List<Integer> failedByReply = new ArrayList<>();
+        end = command -> {
+            int before = notSent;
+            command.releaseSlotAfterReply();
+            failedByReply.add(notSent - before);
+        };
+        List<Call> surge = burst(50_000);
+
+        time.advanceTimeBy(TIMEOUT);
+
+        assertThat(failedByReply.stream().mapToInt(failed -> failed).max().orElseThrow()).isBetween(1, 16);
+        assertThat(surge.stream().filter(call -> call.outcomes != 1).count()).isZero();
+    }
+
     private List<Call> burst(int size) {
         List<Call> calls = Stream.generate(Call::new).limit(size).toList();
         calls.forEach(call -> call.sendOrEnqueue(limiter, false));

@@ -60,6 +60,19 @@ class DeadlinesTest {
     }
 
     @Test
+    void surgeOfTimeoutsLetsARenewalGoBetweenThem() {
+        for (int i = 0; i < 10_000; i++) {
+            deadlines.set(noted("timeout"), SECOND);
+        }
+        deadlines.set(noted("renewal"), SECOND.multipliedBy(2), SECOND);
+
+        time.advanceTimeBy(SECOND);
+
+        assertThat(due).hasSize(10_001);
+        assertThat(due.indexOf("renewal")).isBetween(0, 256);
+    }
+
+    @Test
     void cancelledOneDoesNotCome() {
         Deadline first = noted("first");
         Deadline second = noted("second");
