@@ -12,6 +12,9 @@ public interface CommandOutbox {
     /** Reports that a command that was handed to the {@code Outbox} has ended, successfully or not. */
     void onCommandEnded();
 
+    /** Reports that no further reply of this connection may be believed. The stack may be nearly full. */
+    void markOutOfStep(Throwable sign);
+
     /** Returns whether the connection's event loop has been stuck in one task for a long time. */
     boolean isEventLoopBlocked();
 }

@@ -94,6 +94,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
     private final RespArguments arguments;
     private final Listener<R> listener;
     private volatile int sending;
+    private boolean encoded;
     private boolean asksFirst;
     private boolean followsMove;
     private String script = "";
@@ -240,6 +241,9 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
     /** Called before the outbox sends the command. Returns false when the command has ended already. */
     public boolean begin(CommandOutbox by) {
         outbox = by;
+        if (second != null) {
+            second.outbox = by;
+        }
         return SENDING.compareAndSet(this, NOT_BEGUN, BEGUN);
     }
 
@@ -333,6 +337,7 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
         } else {
             arguments.encode(getType(), buf);
         }
+        encoded = true;
     }
 
     private void encodePingInstead(ByteBuf buf) {
@@ -347,6 +352,9 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
 
     @Override
     public void complete() {
+        if (!encoded && outbox != null) { // Lettuce queues a command for a reply before it writes it
+            outbox.markOutOfStep(new IllegalStateException(getType() + " got a reply, but was never written"));
+        }
         super.complete();
         if (second == null || second.isDone()) { // it has failed, and this reply is late
             answered();
@@ -362,6 +370,9 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
 
     @Override
     public boolean completeExceptionally(Throwable failure) {
+        if (outbox != null && ended != REPLIED && isOrWrapsError(failure)) {
+            outbox.markOutOfStep(failure); // even if the command is withdrawn or timed out, and no listener is told
+        }
         // Not by super, which would write the message into the output, where a reply may still arrive.
         exception = failure;
         status = ST_COMPLETED;
@@ -370,6 +381,11 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
             listener.onFailure(this, failure);
         }
         return true;
+    }
+
+    /** After such a failure, Lettuce may have lost count of the commands that await a reply. */
+    public static boolean isOrWrapsError(Throwable failure) {
+        return failure instanceof Error || failure.getCause() instanceof Error;
     }
 
     /** Lettuce cancels commands that it will no longer send, for instance when the connection is closed. */

@@ -72,10 +72,12 @@ public final class Outbox implements CommandOutbox {
     private final AtomicInteger pending = new AtomicInteger(NONE);
     private volatile @Nullable Thread reservedFor;
     private final Runnable send = this::send;
+    private final Runnable leaveIfOutOfStep = this::leaveIfOutOfStep;
     private volatile @Nullable EventExecutor eventLoop;
     private volatile @Nullable EventLoopWatchdog watch;
     private volatile boolean replaced;
-    private volatile boolean outOfStep;
+    /** A sign that the replies do not match the commands. */
+    private volatile @Nullable Throwable outOfStep;
     /** Whether more commands are about to follow. Used on the event loop only. */
     private boolean held;
 
@@ -93,6 +95,14 @@ public final class Outbox implements CommandOutbox {
         Channel channel = connection == null ? null : HiddenField.channelOf(connection);
         if (channel != null) {
             runsOn(channel.eventLoop());
+        }
+    }
+
+    /** To be called for each socket of the connection. */
+    void prepareChannel() {
+        Channel channel = connection == null ? null : HiddenField.channelOf(connection);
+        if (channel != null) {
+            ReadErrorReporter.installOn(channel, this::markOutOfStep);
         }
     }
 
@@ -255,13 +265,26 @@ public final class Outbox implements CommandOutbox {
         }
     }
 
-    /** See {@link PrimaryConnection#leaveOutOfStep}. */
-    void markOutOfStep() {
-        outOfStep = true;
+    /** The connection is left in a task of its own, because a full stack could stop that halfway. */
+    @Override
+    public void markOutOfStep(Throwable sign) {
+        if (outOfStep == null) {
+            outOfStep = sign;
+        }
+        executeOnEventLoop(leaveIfOutOfStep);
     }
 
-    static boolean isOutOfStep(StoreCommand<?> sent) {
-        return ((Outbox) sent.sender()).outOfStep;
+    /** Returns whether it is out of step. See {@link PrimaryConnection#leaveOutOfStep}. */
+    boolean leaveIfOutOfStep() {
+        Throwable sign = outOfStep;
+        if (sign != null) {
+            primary.leaveOutOfStep(this, sign);
+        }
+        return sign != null;
+    }
+
+    static Outbox of(StoreCommand<?> sent) {
+        return (Outbox) sent.sender();
     }
 
     int inFlight() {
@@ -333,6 +356,10 @@ public final class Outbox implements CommandOutbox {
             sendLater(loop); // the connection has another event loop since a reconnect
             return;
         }
+        if (outOfStep != null) {
+            executeOnEventLoop(leaveIfOutOfStep); // which passes the unsent commands to the next connection
+            return;
+        }
         StoreCommand<?> next = nextUnsent();
         if (next == null) {
             return;
@@ -365,6 +392,9 @@ public final class Outbox implements CommandOutbox {
             }
         } catch (RuntimeException refused) {
             batch.forEach(command -> command.completeExceptionally(refused));
+        } catch (Error halfWritten) {
+            outOfStep = halfWritten; // first, because any call could overflow the stack again
+            executeOnEventLoop(() -> batch.forEach(command -> command.completeExceptionally(halfWritten)));
         }
     }
 }

@@ -4,6 +4,7 @@ import io.lettuce.core.AbstractRedisClient;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.netty.util.internal.ThreadExecutorMap;
 import io.redislock.reactor.internal.operator.MonoLosslessPublishOn;
+import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.util.Objects;
 import java.util.function.Consumer;
@@ -69,11 +70,12 @@ public abstract class OwnConnections {
 
     /**
      * As {@link RedisEndpointConnector#closeIfCancelled}, but keeps the subscriber, which is application code, off the
-     * timer.
+     * timer, and what it throws away from Lettuce.
      */
     public static <T> Mono<T> forCaller(Consumer<? super T> closing, @Nullable Scheduler scheduler,
             Supplier<Mono<T>> opening) {
         return RedisEndpointConnector.closeIfCancelled(closing, scheduler, () -> new MonoLosslessPublishOn<>(
-                FirstConnect.run(opening, closing), TimeSource.SYSTEM.applicationCodeExecutor()));
+                FirstConnect.run(opening, closing),
+                signal -> TimeSource.SYSTEM.applicationCodeExecutor().execute(() -> Steps.run(signal))));
     }
 }

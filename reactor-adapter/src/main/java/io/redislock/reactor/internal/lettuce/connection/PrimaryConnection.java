@@ -92,7 +92,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     /** The connection that a command was sent on. */
     static PrimaryConnection of(StoreCommand<?> sent) {
-        return ((Outbox) sent.sender()).primary();
+        return Outbox.of(sent).primary();
     }
 
     /** Lets the server report changes of keys, of which it has these. To be called once. */
@@ -190,7 +190,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     /** Why Lettuce has failed a command. After a shutdown, its own message names only the part that it met first. */
     @Nullable String explain(Throwable failure) {
-        return isClientShutDown() ? SHUT_DOWN : failure.getMessage();
+        return isClientShutDown() ? SHUT_DOWN : failure instanceof Error ? failure.toString() : failure.getMessage();
     }
 
     /** Nothing but the shutdown of its client closes the present connection while this is open. */
@@ -390,18 +390,16 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     }
 
     /**
-     * A command cannot have got its own reply. Replies are matched to commands only by their order, so once the client
+     * A command may not get its own reply. Replies are matched to commands only by their order, so once the client
      * or a proxy has miscounted, each later command reads another's reply, and can mistake a busy key for a free one.
      * No further reply of that connection is believed, and what it has not answered is sent again on a new one.
      */
-    void leaveOutOfStep(StoreCommand<?> misanswered, Throwable sign) {
-        ((Outbox) misanswered.sender()).markOutOfStep();
-        if (!misanswered.isIn(outbox())) {
+    void leaveOutOfStep(Outbox shifted, Throwable sign) {
+        if (shifted != outbox()) {
             return;
         }
         if (outOfStepWarnings.tryAcquire(OUT_OF_STEP)) {
-            LOG.warn("Replacing the connection to " + remoteAddress() + " after " + misanswered.getType() + ": "
-                    + OUT_OF_STEP, sign);
+            LOG.warn("Replacing the connection to " + remoteAddress() + ": " + OUT_OF_STEP + " (" + sign + ")", sign);
         }
         Optional.ofNullable(tracking).ifPresent(Tracking::disconnected);
         disconnect();
@@ -425,6 +423,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     /** There is a connection that may lead to a primary, a new one or the old one again. */
     private void serves() {
         found();
+        outbox().prepareChannel();
         logChangeOfAddress();
         switchTrackingOn();
         if (dropped != null) {

@@ -172,7 +172,7 @@ public final class SocketSession implements Answer.Origin {
         StoreCommand<R> command = request.command(new StoreCommand.Listener<>() {
             @Override
             public void onReply(StoreCommand<R> replied) {
-                if (server().sessionOf(replied) != SocketSession.this) {
+                if (Outbox.of(replied).leaveIfOutOfStep() || server().sessionOf(replied) != SocketSession.this) {
                     outcome.tryEmitError(new RedisConnectionException("the connection was replaced"));
                 } else if (replied.getOutput().hasError()) {
                     String error = replied.getOutput().getError();

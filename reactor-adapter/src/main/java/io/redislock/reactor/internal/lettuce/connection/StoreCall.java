@@ -8,6 +8,7 @@ import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand.Purpose;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.lettuce.loop.EventLoopWatchdog;
+import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Deadline;
@@ -182,12 +183,22 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             return call.purpose;
         }
 
+        /** A subscriber's {@code Error} must not reach Lettuce, which would take it for a failure to read. */
         @Override
         public void onReply(StoreCommand<R> replied) {
+            Steps.run(() -> handleReply(replied));
+        }
+
+        @Override
+        public void onFailure(StoreCommand<R> failed, Throwable failure) {
+            Steps.run(() -> handleFailure(failed, failure));
+        }
+
+        private void handleReply(StoreCommand<R> replied) {
             PrimaryConnection from = PrimaryConnection.of(replied);
-            if (Outbox.isOutOfStep(replied)) {
+            if (Outbox.of(replied).leaveIfOutOfStep()) {
                 if (replied == command) { // else decoding this reply has failed, and a copy is under way
-                    onFailure(replied, from.notConnected());
+                    handleFailure(replied, from.notConnected());
                 }
                 return;
             }
@@ -225,27 +236,24 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             }
         }
 
-        @Override
-        public void onFailure(StoreCommand<R> failed, Throwable failure) {
-            if (showsRepliesOutOfStep(failure) && failed.timesWritten() > 0 && !Outbox.isOutOfStep(failed)) {
+        private void handleFailure(StoreCommand<R> failed, Throwable failure) {
+            if (isReplyOfWrongType(failure) && failed.timesWritten() > 0 && !Outbox.of(failed).leaveIfOutOfStep()) {
                 leaveConnectionAndFail(failed, failure);
             } else if (!resends(failed, null, failure)) {
                 fail(failed, failure);
             }
         }
 
-        /**
-         * An output throws one of these exceptions for a reply of the wrong type. After an {@code Error} while reading,
-         * Lettuce fails the oldest command, and gives its reply to the next.
-         */
-        private static boolean showsRepliesOutOfStep(Throwable failure) {
-            return failure instanceof UnsupportedOperationException || failure instanceof NumberFormatException
-                    || failure instanceof Error;
+        /** An output throws one of these exceptions for such a reply. */
+        private static boolean isReplyOfWrongType(Throwable failure) {
+            return failure instanceof UnsupportedOperationException || failure instanceof NumberFormatException;
         }
 
         /** The request is not sent again: a server that always answers it so would get connections without end. */
         private void leaveConnectionAndFail(StoreCommand<R> misanswered, Throwable why) {
-            PrimaryConnection.of(misanswered).leaveOutOfStep(misanswered, why);
+            Outbox shifted = Outbox.of(misanswered);
+            shifted.markOutOfStep(new IllegalStateException(misanswered.getType() + " got an impossible reply", why));
+            shifted.leaveIfOutOfStep();
             fail(misanswered, why);
         }
 

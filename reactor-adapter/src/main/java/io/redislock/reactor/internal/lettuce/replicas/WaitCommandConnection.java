@@ -16,6 +16,7 @@ import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
 import io.redislock.reactor.internal.lettuce.command.ReplyType;
 import io.redislock.reactor.internal.lettuce.connection.HiddenField;
+import io.redislock.reactor.internal.lettuce.connection.ReadErrorReporter;
 import io.redislock.reactor.internal.lettuce.connection.RedisEndpointConnector;
 import io.redislock.reactor.internal.lettuce.loop.EventLoopWatchdog;
 import io.redislock.reactor.internal.store.StoreFailure;
@@ -80,6 +81,9 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
         this.loopWatchdog = channel == null ? null
                 : new EventLoopWatchdog(channel.eventLoop(), () -> abortSignal != null,
                 () -> Optional.ofNullable(abortSignal).ifPresent(Sinks.Empty::tryEmitEmpty));
+        if (channel != null) {
+            ReadErrorReporter.installOn(channel, error -> close());
+        }
         connection.addListener(this);
     }
 
