@@ -23,6 +23,7 @@ class DrainTest {
     private static final Duration DRAIN = Duration.ofMinutes(5);
     private static final LockOptions FINISHING = LockOptions.defaults().finishOnCancel();
     private static final String CUT_OFF_WARNING = "Closing cancels work with finishOnCancel";
+    private static final String WAITING_NOTICE = "Closing waits";
 
     private final VirtualLocks virtual = new VirtualLocks();
     private final ReactiveRedisLocks locks = virtual.configured(builder -> builder.drainTimeout(DRAIN));
@@ -56,6 +57,33 @@ class DrainTest {
         assertThat(result).isCompletedWithValue("done");
         assertThat(closed).isCompleted();
         assertThat(virtual.store.value("a")).isEmpty();
+    }
+
+    @Test
+    void drainSaysOnceThatItWaitsForWork() {
+        try (LoggedLines log = new LoggedLines()) {
+            locks.withLock("a", a -> Mono.never()).toFuture();
+            locks.withLock("b", b -> Mono.never()).toFuture();
+
+            locks.close().subscribe();
+            locks.close().subscribe();
+
+            assertThat(log.with(WAITING_NOTICE)).singleElement().asString().contains("INFO", "300000 ms");
+        }
+    }
+
+    @Test
+    void closingThatWaitsForNoWorkDoesNotSayThatItWaits() {
+        try (LoggedLines log = new LoggedLines()) {
+            locks.withLock("ended", ended -> Mono.empty()).block();
+            locks.whileLeader("leader", term -> Mono.never()).then().toFuture();
+            virtual.locks.withLock("without a drain timeout", lock -> Mono.never()).toFuture();
+
+            locks.close().subscribe();
+            virtual.locks.close().subscribe();
+
+            assertThat(log.with(WAITING_NOTICE)).isEmpty();
+        }
     }
 
     @Test

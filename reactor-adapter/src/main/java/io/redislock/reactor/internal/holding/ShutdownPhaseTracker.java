@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.reactor.internal.operator.MonoLosslessPublishOn;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
@@ -22,6 +23,8 @@ import reactor.core.publisher.Sinks;
  * </ol>
  */
 public final class ShutdownPhaseTracker {
+
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final TimeSource time;
     private final PendingCounter drainBlockers = new PendingCounter();
@@ -89,6 +92,9 @@ public final class ShutdownPhaseTracker {
         Mono<Void> drained = drainTimeout.isZero() ? Mono.empty() : Mono.defer(() -> {
             draining = true;
             onPhaseStart.run();
+            if (drainBlockers.hasOperations()) {
+                LOG.info("Closing waits up to {} ms for work that still holds a lock", drainTimeout.toMillis());
+            }
             return drainBlockers.awaitZero(drainTimeout);
         });
         return drained.then(Mono.defer(() -> {
@@ -144,6 +150,11 @@ public final class ShutdownPhaseTracker {
         /** Counts one extra until {@link #awaitZero}, so that it cannot reach zero before closing has begun to wait. */
         private final AtomicInteger pending = new AtomicInteger(1);
         private final Sinks.Empty<Void> reachedZero = Sinks.empty();
+
+        /** Valid only before {@link #awaitZero}. */
+        boolean hasOperations() {
+            return pending.get() > 1;
+        }
 
         void decrement() {
             if (pending.decrementAndGet() == 0) {
