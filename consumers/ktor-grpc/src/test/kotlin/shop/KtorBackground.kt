@@ -35,7 +35,12 @@ suspend fun repeatForever(what: String, lockCall: suspend () -> Unit) {
 suspend fun ReactiveRedisLocks.runAsLeader(key: String, batch: suspend () -> Unit) {
     val options = defaults().name("leader")
     whileLeaderAndAwait(key, options) {
-        repeatForever(key) { withLockAndAwait(key, options.reentrant().finishOnCancel()) { batch() } }
+        logger.info("Leading $key")
+        try {
+            repeatForever(key) { withLockAndAwait(key, options.reentrant().finishOnCancel()) { batch() } }
+        } finally {
+            logger.info("No longer leading $key")
+        }
     }
 }
 // end

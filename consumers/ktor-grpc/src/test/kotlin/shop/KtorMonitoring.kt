@@ -7,16 +7,11 @@ import io.ktor.server.response.respondText
 import io.ktor.server.routing.get
 import io.ktor.server.routing.routing
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry
-import io.redislock.reactor.ReactiveRedisLocks
-import io.redislock.reactor.queryAndAwait
 import kotlinx.coroutines.Job
 
 // snippet: ktor-monitoring
-fun Application.monitoring(locks: ReactiveRedisLocks, meters: PrometheusMeterRegistry, running: Job) = routing {
+fun Application.monitoring(meters: PrometheusMeterRegistry, running: Job) = routing {
     get("/metrics") { call.respondText(meters.scrape()) }
-    get("/health") {
-        val up = running.isActive && runCatching { locks.queryAndAwait("health") }.isSuccess
-        call.respond(if (up) HttpStatusCode.OK else HttpStatusCode.ServiceUnavailable)
-    }
+    get("/health") { call.respond(if (running.isActive) HttpStatusCode.OK else HttpStatusCode.ServiceUnavailable) }
 }
 // end

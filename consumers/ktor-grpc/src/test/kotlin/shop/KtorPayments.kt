@@ -24,12 +24,15 @@ fun Application.paymentRoutes(locks: ReactiveRedisLocks, shop: Shop) = routing {
         val id = call.parameters.getOrFail<UUID>("id")
         call.respondLocked("Payment $id") {
             locks.withLockAndAwait("order:$id", locks.defaults().name("order").noWait().finishOnCancel()) {
-                shop.findReceipt(id) ?: locks.withBankPermit { shop.charge(id, idempotencyKey = "payment-$id") }
-                    .also { shop.saveReceipt(id, it) }
+                shop.findReceipt(id) ?: locks.withBankPermit {
+                    shop.charge(id, idempotencyKey = "payment-$id").also { shop.saveReceipt(id, it) }
+                }
             }
         }
     }
 }
+
+class DeclinedException : Exception()
 
 class NoPermitException(cause: Exception) : Exception(cause)
 
@@ -41,8 +44,11 @@ suspend fun <T> ReactiveRedisLocks.withBankPermit(work: suspend () -> T): T = tr
 
 suspend fun ApplicationCall.respondLocked(what: String, lockCall: suspend () -> String) = try {
     respondText(lockCall())
+} catch (e: DeclinedException) {
+    respond(HttpStatusCode.PaymentRequired)
 } catch (e: Exception) {
     currentCoroutineContext().ensureActive() // throws if the request was cancelled
+    if (e is NoPermitException) logger.warn("$what got no permit: ${e.message}")
     if (e.isLockBusy || e.isLockUnavailable || e is NoPermitException) {
         response.header(HttpHeaders.RetryAfter, 2)
         respond(if (e.isLockBusy) HttpStatusCode.Conflict else HttpStatusCode.ServiceUnavailable)

@@ -21,6 +21,8 @@ import kotlinx.coroutines.channels.Channel
 import kotlinx.coroutines.coroutineScope
 import kotlinx.coroutines.withTimeout
 import org.junit.jupiter.api.Assertions.assertEquals
+import org.junit.jupiter.api.Assertions.assertFalse
+import org.junit.jupiter.api.Assertions.assertTrue
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.ValueSource
@@ -96,15 +98,42 @@ class KtorRoutesTest {
     }
 
     @Test
-    fun healthIsDownDuringAnOutageAndAShutdown() = testApplication {
+    fun receiptIsSavedBeforeThePermitIsReleased() = testApplication {
+        var hadPermit = false
+        val shop = object : Shop by FakeShop() {
+            override suspend fun saveReceipt(order: UUID, receipt: String) {
+                hadPermit = locks.holds().any { it.key() == "bank" }
+            }
+        }
+        application { paymentRoutes(locks, shop) }
+
+        assertEquals("200", client.pay(id))
+        assertTrue(hadPermit)
+    }
+
+    @Test
+    fun declinedPaymentIsNoServerError() = testApplication {
+        application { paymentRoutes(locks, shopWhoseBank { throw DeclinedException() }) }
+
+        val log = logOf { assertEquals("402", client.pay(id)) }
+
+        assertFalse("may have taken effect" in log, log)
+    }
+
+    @Test
+    fun missingPermitIsLogged() = testApplication {
+        application { paymentRoutes(locks, FakeShop()) }
+        locks.makeBusy("bank")
+
+        val log = logOf { assertEquals("503, retry after 2", client.pay(id)) }
+
+        assertTrue("Payment $id got no permit" in log, log)
+    }
+
+    @Test
+    fun healthIsDownDuringAShutdown() = testApplication {
         val running = Job()
-        application { monitoring(locks, PrometheusMeterRegistry(PrometheusConfig.DEFAULT), running) }
-        assertEquals(200, client.get("/health").status.value)
-
-        locks.makeUnavailable()
-        assertEquals(503, client.get("/health").status.value)
-
-        locks.makeAvailable()
+        application { monitoring(PrometheusMeterRegistry(PrometheusConfig.DEFAULT), running) }
         assertEquals(200, client.get("/health").status.value)
 
         running.cancel()

@@ -35,10 +35,11 @@ fun serve(engine: ApplicationEngineFactory<*, *>, host: String, port: Int, url: 
     val running = SupervisorJob()
     val server = embeddedServer(engine, port, host) {
         paymentRoutes(locks, shop)
-        monitoring(locks, meters, running)
+        monitoring(meters, running)
     }
     val shutdown = thread(start = false) {
         running.cancel()
+        Thread.sleep(5000) // for the load balancer
         locks.close().block()
         Thread.sleep(1000) // stop() would cut off the last responses on Netty
         server.stop()

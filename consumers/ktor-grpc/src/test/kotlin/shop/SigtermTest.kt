@@ -29,7 +29,7 @@ class SigtermTest {
         it.beginCharge(id) { payOverHttp(port, id) }
 
         it.sigterm()
-        assertFalse(it.exitsWithin(LONGER_THAN_KTOR_WAITS), "exited during the work")
+        assertFalse(it.exitsWithin(BALANCER_WAIT + LONGER_THAN_KTOR_WAITS), "exited during the work")
         awaitThat("new payments are refused") { payOverHttp(port, newOrder()) == "503, retry after 2" }
 
         assertThatWorkFinishes(it, id)
@@ -42,7 +42,7 @@ class SigtermTest {
 
         it.sigterm()
 
-        assertTrue(it.exitsWithin(SHORTER_THAN_THE_DRAIN_TIMEOUT), "still running")
+        assertTrue(it.exitsWithin(BALANCER_WAIT + SHORTER_THAN_THE_DRAIN_TIMEOUT), "still running")
     }
 
     /** Without a client, the server has no call to wait for, so only the locks keep the JVM alive. */
@@ -73,6 +73,9 @@ class SigtermTest {
     }
 
     companion object {
+        /** In seconds. The recipe waits this long before it drains. */
+        private const val BALANCER_WAIT = 5L
+
         /** In seconds. Ktor's default `shutdownTimeout` is 5. */
         private const val LONGER_THAN_KTOR_WAITS = 7L
 

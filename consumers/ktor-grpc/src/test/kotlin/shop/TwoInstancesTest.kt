@@ -45,7 +45,8 @@ class TwoInstancesTest {
         awaitThat("a batch is running") { commands.get(RecordingShop.PAUSED_BATCH) == "Netty" }
 
         leaving.sigterm()
-        awaitThat("the instance drains") { health(leaving) == 503 }
+        awaitThat("the instance is no longer ready") { health(leaving) == 503 }
+        assertEquals("409, retry after 2", payOverHttp(leaving.port, longPayment), "while the balancer catches up")
         awaitThat("it refuses payments") { "503, retry after 2" in load.answers }
         commands.del(RecordingShop.PAUSE_BATCH)
 
@@ -55,6 +56,9 @@ class TwoInstancesTest {
         leaving.letBankReply()
         assertTrue(leaving.exitsWithin(60), "still running")
         assertTrue(commands.hexists(RecordingShop.RECEIPTS, longPayment), "the long payment was cut off")
+        for (line in listOf("Leading outbox", "No longer leading outbox", "Closing waits")) {
+            assertTrue(line in leaving.printed(), leaving::printed)
+        }
         awaitThat("a retry gets the receipt") { payOverHttp(staying.port, longPayment) == "receipt" }
     }
 
