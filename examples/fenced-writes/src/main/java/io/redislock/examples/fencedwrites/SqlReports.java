@@ -27,7 +27,7 @@ final class SqlReports implements Reports {
 
     // snippet: fenced-statements
     private static final String CREATE = "CREATE TABLE fenced_report"
-            + " (id VARCHAR(100) PRIMARY KEY, content VARCHAR(1000) NOT NULL, token BIGINT NOT NULL)";
+            + " (id VARCHAR(100) PRIMARY KEY, content VARCHAR(1000) NOT NULL, token BIGINT DEFAULT 0 NOT NULL)";
     private static final String UPDATE =
             "UPDATE fenced_report SET content = $2, token = $3 WHERE id = $1 AND token <= $3";
     private static final String INSERT =
