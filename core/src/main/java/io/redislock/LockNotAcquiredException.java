@@ -1,5 +1,6 @@
 package io.redislock;
 
+import io.redislock.internal.protocol.KeyChange;
 import io.redislock.internal.protocol.WireText;
 import java.time.Duration;
 import java.util.Optional;
@@ -62,7 +63,8 @@ public final class LockNotAcquiredException extends RedisLockException {
      */
     public static LockNotAcquiredException neverExpiring(String key, long attempts, Duration waited) {
         return new LockNotAcquiredException(key, attempts, waited, null, null, "; its key never expires, so it may be "
-                + "data and not a lock. Give the lock another key or set a keyPrefix, and do not delete the key unread");
+                + "data and not a lock. Give the lock another key or set a keyPrefix, and do not delete the key "
+                + "unread. " + KeyChange.WARNING);
     }
 
     /**

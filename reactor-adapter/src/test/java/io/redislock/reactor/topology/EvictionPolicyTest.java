@@ -46,7 +46,8 @@ class EvictionPolicyTest {
                 deployment.closeAfterTest(EmbeddedRedis.start("maxmemory " + limit, "maxmemory-policy " + policy));
 
         assertThat(warningsOf(deployment.locks(RedisURI.create(server.uri())))).hasSize(warnings).allSatisfy(
-                warning -> assertThat(warning).contains("WARN", policy, "noeviction", "a Redis of their own"));
+                warning -> assertThat(warning).containsSubsequence(
+                        "WARN", policy, "a Redis of their own", "noeviction", "#changing-keys-or-servers"));
     }
 
     @Test

@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.lettuce;
 import io.lettuce.core.ScriptOutputType;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.api.reactive.RedisReactiveCommands;
+import io.redislock.internal.protocol.KeyChange;
 import io.redislock.reactor.internal.lettuce.command.LettuceReactiveApiShim;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
@@ -77,8 +78,9 @@ public final class EvictionPolicyCheck {
         Matcher policy = POLICY.matcher(memorySettings);
         if (MEMORY_LIMIT.matcher(memorySettings).find() && policy.find() && !policy.group(1).equals("noeviction")) {
             LOG.warn("The locks' Redis has a memory limit and the maxmemory-policy {}, so it can evict a lock that is "
-                    + "still held, and let a second holder in. Set maxmemory-policy to noeviction, or give the locks a "
-                    + "Redis of their own", policy.group(1));
+                    + "still held, and let a second holder in. If it relies on eviction, as a cache does, give the "
+                    + "locks a Redis of their own. Otherwise, set maxmemory-policy to noeviction, which makes a full "
+                    + "server reject writes. " + KeyChange.WARNING, policy.group(1));
         }
     }
 }

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.lettuce.command;
 
+import io.redislock.internal.protocol.KeyChange;
 import io.redislock.reactor.internal.store.Unavailable;
 
 /** What to do about an error that Redis answers, where the error alone does not say it. */
@@ -18,7 +19,7 @@ public final class ErrorHint {
         RedisErrorKind kind = RedisErrorKind.of(error);
         if (kind == RedisErrorKind.WRONG_TYPE) {
             return ". The key, or the one that keeps its fencing token, holds something other than a lock: choose "
-                    + "another key, or a key prefix";
+                    + "another key, or a key prefix. " + KeyChange.WARNING;
         }
         if (error.contains("last fencing token")) {
             return ". It is kept in the key \"redislock:minted..\" or \"redislock:accepted..\" that contains this one, "

@@ -61,7 +61,8 @@ final class MissingCacheableSyncWarning {
                 .findFirst()
                 .ifPresent(name -> LOG.warn("redislock.single-flight-caches names the cache " + WireText.shown(name)
                         + ", but every caller of " + bean.getName() + "." + method.getName()
-                        + " that misses loads for itself. Add sync = true to its @Cacheable."));
+                        + " that misses loads for itself. Add sync = true to its @Cacheable. The method then has no "
+                        + "Reactor context, so pass what it needs, such as the user or tenant, as arguments."));
     }
 
     /** With {@code sync = true} on a method that fails this test, Spring would throw at every call. */

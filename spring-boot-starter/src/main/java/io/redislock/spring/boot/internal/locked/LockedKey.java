@@ -10,6 +10,7 @@ import java.util.Map;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
+import io.redislock.internal.protocol.KeyChange;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
@@ -142,25 +143,25 @@ final class LockedKey {
                 throw badKey("contains a " + type.getTypeName()
                         + ", which has no toString(): each instance would have a lock of its own. " + remedy, null);
             }
-            warnings.warnOnce(type.getTypeName() + " has no toString(), so the key contains its hash code, which may "
+            warnOfKey(type.getTypeName() + " has no toString(), so the key contains its hash code, which may "
                     + "differ between processes", remedy);
         }
         for (Class<?> type : parts.findClassesWithIdentityHash(key)) {
-            warnings.warnOnce("the key contains the identity hash of a " + type.getTypeName()
+            warnOfKey("the key contains the identity hash of a " + type.getTypeName()
                             + ", so each instance has a lock of its own",
                     "Use a text that depends only on its content, such as #id.toStringUtf8() for a ByteString.");
         }
         if (!spellsNull && parts.keyContainsNullValue(key)) {
-            warnings.warnOnce("a null in the key is read as the text \"null\", so all such calls share a lock",
+            warnOfKey("a null in the key is read as the text \"null\", so all such calls share a lock",
                     "Reject the null before the call, or name a default: (#id ?: 'none').");
         }
         if (parts.keyContainsAsyncValue(key)) {
-            warnings.warnOnce(
+            warnOfKey(
                     "a publisher or future is part of the key, which gets a name such as MonoJust and no value",
                     "Take the value as the argument: id.flatMap(bean::method) in another bean.");
         }
         if (parts.mayHaveConvertedCollectionToText()) {
-            warnings.warnOnce("a collection or an array is joined into one key, so its elements are not locked",
+            warnOfKey("a collection or an array is joined into one key, so its elements are not locked",
                     LOCK_EACH);
         }
         return key;
@@ -172,9 +173,13 @@ final class LockedKey {
         String unwrap = ClassUtils.hasMethod(box, "get" + StringUtils.capitalize(name))
                 ? ", or unwrap it in this key: #this." + name + " in a projection, #id?." + name + " if it is nullable."
                 : ".";
-        warnings.warnOnce("the key contains the toString() of the value class " + box.getName()
+        warnOfKey("the key contains the toString() of the value class " + box.getName()
                         + ", while a plain parameter of that class yields its underlying value, and so another lock",
                 "For the same key in both cases, declare override fun toString() = " + name + ".toString()" + unwrap);
+    }
+
+    private void warnOfKey(String finding, String remedy) {
+        warnings.warnOnce(finding, remedy + " " + KeyChange.WARNING + ".");
     }
 
     private IllegalArgumentException badKey(String why, @Nullable Exception cause) {
@@ -244,7 +249,7 @@ final class LockedKey {
         int own = positions.getOrDefault(name, -1);
         int annotated = annotatedNames.indexOf(name);
         if (annotated >= 0 && own != annotated) {
-            warnings.warnOnce("#" + name + " is read as #a" + own + ", but is #a" + annotated
+            warnOfKey("#" + name + " is read as #a" + own + ", but is #a" + annotated
                     + " of the annotated method",
                     "Write the one that you mean, or give the parameters the same names.");
         }
@@ -253,13 +258,11 @@ final class LockedKey {
     private void warnIfNotMeantLiterally(String literal, boolean readsArgument) {
         String finding = WireText.shown(literal) + " in the key is taken literally";
         if (hasPlaceholder(literal)) {
-            warnings.warnOnce(finding, NO_BEANS_OR_PROPERTIES);
+            warnOfKey(finding, NO_BEANS_OR_PROPERTIES);
         } else if (literal.contains("#{") || allNames().anyMatch(name -> literal.contains("#" + name))) {
-            warnings.warnOnce(finding, OUTSIDE_THE_QUOTES);
+            warnOfKey(finding, OUTSIDE_THE_QUOTES);
         } else if (!readsArgument && allNames().anyMatch(name -> isInBraces(name, literal))) { // else a hash tag
-            warnings.warnOnce(finding + ", so all calls share one lock",
-                    OUTSIDE_THE_QUOTES + " Changing a key is not safe "
-                    + "in a rolling deploy, because old and new instances take different locks: stop the old first.");
+            warnOfKey(finding + ", so all calls share one lock", OUTSIDE_THE_QUOTES);
         }
     }
 

@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.internal.properties;
 
+import io.redislock.internal.protocol.KeyChange;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import java.time.Duration;
@@ -51,7 +52,7 @@ public final class PropertyValueWarnings {
 
     public static void warnIfKeyPrefixSuspicious(String keyPrefix) {
         String warning = "redislock.key-prefix is %s, which contains %s. It is used as it is, so instances with the "
-                + "intended prefix take other locks. %s";
+                + "intended prefix take other locks. %s " + KeyChange.WARNING + ".";
         String shown = WireText.shown(keyPrefix);
         if (WRONGLY_DECODED_TEXT.matcher(keyPrefix).find()) {
             // The encoding is checked first, because wrongly decoded text can look like quotes or whitespace.
