@@ -67,6 +67,7 @@ final class Guide {
     String yaml(List<String> redis) throws IOException {
         List<String> withoutKubernetes = blocks("yaml").stream().filter(block -> !block.startsWith("spec:")).toList();
         String yaml = String.join("---\n", withoutKubernetes);
+        yaml = replace(yaml, "connection.url: redis://localhost:6379", ""); // the service has Spring Data Redis
         if (!isKnownToTheTestedJars(FINISH_METHODS)) { // an older release would warn of it
             yaml = replace(yaml, FINISH_METHODS, "# " + FINISH_METHODS);
         }

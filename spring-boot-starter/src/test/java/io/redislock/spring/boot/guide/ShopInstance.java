@@ -55,7 +55,7 @@ final class ShopInstance implements LockListener, AutoCloseable {
 
     ShopInstance(RedisServer redis, ConnectionFactory database, ControlledWork work, String... overrides) {
         YamlPropertiesFactoryBean yaml = new YamlPropertiesFactoryBean();
-        yaml.setResources(new ByteArrayResource(documentedBlock("yaml", "shop:").getBytes(StandardCharsets.UTF_8)));
+        yaml.setResources(documentedYaml("shop:"), documentedYaml("single-flight-caches: products"));
         WebFilter counting = (exchange, chain) -> chain.filter(exchange).doOnCancel(disconnects::incrementAndGet);
         context = new SpringApplicationBuilder(Shop.class).properties(yaml.getObject()).properties(overrides)
                 .initializers((GenericApplicationContext beans) -> {
@@ -64,10 +64,15 @@ final class ShopInstance implements LockListener, AutoCloseable {
                     beans.registerBean(WebFilter.class, () -> counting);
                     beans.getBeanFactory().registerSingleton("listener", this);
                 })
-                .run("--spring.data.redis.url=" + redis.uri(), "--server.address=127.0.0.1", "--server.port=0",
+                .run("--spring.data.redis.url=" + redis.uri(), "--redislock.connection.url=" + redis.uri(),
+                        "--server.address=127.0.0.1", "--server.port=0",
                         "--spring.main.banner-mode=off", "--spring.data.redis.repositories.enabled=false",
                         "--spring.autoconfigure.exclude=org.redisson.spring.starter.RedissonAutoConfigurationV2,"
                                 + "org.redisson.spring.starter.RedissonAutoConfigurationV4");
+    }
+
+    private static ByteArrayResource documentedYaml(String containing) {
+        return new ByteArrayResource(documentedBlock("yaml", containing).getBytes(StandardCharsets.UTF_8));
     }
 
     static String documentedBlock(String language, String containing) {
