@@ -36,6 +36,7 @@ class SimulationTest {
         "378282443243, a flight finds its value under the lock and loses the reply to its release",
         "1439, a failover loses the release of a lock that the replica has",
         "88000845, a lost release comes before hundreds of locks that the failover loses whole",
+        "113000173, a Redlock reader that does not wait splits the votes of slow servers",
         "304081913719, a Redlock release waits behind a slow server's renewal"})
     @Tag("slow")
     void rareRaceBreaksNoRule(String seed, String race) throws Exception {

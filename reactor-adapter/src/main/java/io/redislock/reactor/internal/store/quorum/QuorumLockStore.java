@@ -171,7 +171,8 @@ public final class QuorumLockStore implements LockStore, InFlightLimiterProvider
 
     /**
      * Gives back the servers of a caller without a majority, and emits whether a majority is free after that. Each of
-     * the callers that have split the votes releases before it looks, so the last of them finds the lock free.
+     * the callers that have split the votes releases before it looks, so the last of them finds the lock free. These
+     * steps share the timeout with the vote (rule 6). When it ends, the lock counts as busy.
      *
      * @param wonLate whether a command that has failed must be undone
      */
@@ -192,7 +193,10 @@ public final class QuorumLockStore implements LockStore, InFlightLimiterProvider
                 .elapsed(time.timerScheduler())
                 .flatMap(uncertain -> uncertain.getT2() ? Mono.just(false)
                         : isFree(key, timeout).delaySubscription(anyPause(uncertain.getT1(), timeout),
-                                time.timerScheduler()));
+                                time.timerScheduler()))
+                .cache() // so that the releases are never cancelled
+                .timeout(Duration.ofNanos(Math.max(0, timeout.minus(votes.age()).toNanos())), Mono.just(false),
+                        time.timerScheduler());
     }
 
     private Mono<Boolean> isFree(LockKey key, Duration timeout) {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.LockInfo;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
+import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.TakeReply;
 import io.redislock.reactor.internal.store.Answer;
@@ -15,11 +16,14 @@ import io.redislock.reactor.support.FaultyLockStore;
 import io.redislock.reactor.support.FaultyLockStore.Fault;
 import io.redislock.reactor.support.VirtualTime;
 import io.redislock.test.internal.ReactorClock;
+import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.publisher.Mono;
 import reactor.test.scheduler.VirtualTimeScheduler;
 
@@ -128,6 +132,21 @@ class QuorumSplitTest {
     void splitTakeOfASharedKeyIsNotRepeated() {
         assertThat(splitTake(KEY.with(SharingMode.READERS), "r".repeat(32), Duration.ofMillis(1)))
                 .isCompletedWithValue(TakeReply.BUSY);
+        assertThat(first.value("key")).isEmpty();
+    }
+
+    /** The time runs out while the servers are asked whether the key is free, or already during the release. */
+    @ParameterizedTest
+    @ValueSource(ints = {800, 1_900})
+    void splitVoteIsAnsweredWithinOneTimeoutAndStillReleased(int latencyMillis) {
+        second.put("key", "rival", LONG);
+        third.unreachable(true);
+        first.latency(Duration.ofMillis(latencyMillis));
+
+        assertThat(reply(quorum.acquire(KEY, new OwnerTokens(new SecureRandom()).next(), LONG, null, TIMEOUT)))
+                .isCompletedWithValueMatching(reply -> !reply.acquired());
+        assertThat(first.value("key")).isEmpty();
+        assertThat(reply(quorum.take(KEY, "ours", LONG, TIMEOUT))).isCompletedWithValue(TakeReply.BUSY);
         assertThat(first.value("key")).isEmpty();
     }
 
