@@ -119,7 +119,7 @@ final class ClusterTopologyReader {
     private Mono<TopologyView> parseView(String source, Mono<String> clusterNodes) {
         return clusterNodes.publishOn(LibraryThreads.blockingTaskScheduler())
                 .map(reply -> acceptIfSameCluster(TopologyView.parse(source, reply, nodeFilter())))
-                .doOnError(failure -> LOG.debug("No topology from {}: {}", source, failure.getMessage()))
+                .doOnError(failure -> LOG.debug("No topology from {}: {}", source, failure.toString()))
                 .onErrorComplete();
     }
 

@@ -89,7 +89,7 @@ final class RepointedAddressReconnector {
                     }
                 }))
                 .doFinally(end -> addressesBeingChecked.remove(address))
-                .subscribe(null, failure -> LOG.debug("No other primary at {}: {}", address, failure.getMessage()));
+                .subscribe(null, failure -> LOG.debug("No other primary at {}: {}", address, failure.toString()));
     }
 
     private Mono<Boolean> reachesAnotherNode(String address, StatefulRedisConnection<String, String> newConnection,

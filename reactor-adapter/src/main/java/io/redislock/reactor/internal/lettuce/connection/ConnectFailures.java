@@ -7,6 +7,7 @@ import io.lettuce.core.RedisConnectionException;
 import io.netty.channel.ConnectTimeoutException;
 import io.redislock.reactor.internal.lettuce.command.LettuceReactiveApiShim;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.TimeoutException;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -79,7 +80,12 @@ public final class ConnectFailures {
     }
 
     static String describe(Throwable failure, Throwable reason) {
-        return failure.getMessage() + (reason == failure ? "" : ": " + reason.getMessage());
+        return messageOf(failure) + (reason == failure ? "" : ": " + messageOf(reason));
+    }
+
+    /** Some failures of a socket, such as {@code ClosedChannelException}, have no message. */
+    static String messageOf(Throwable failure) {
+        return Objects.toString(failure.getMessage(), failure.toString());
     }
 
     static Throwable rootCauseOf(Throwable failure) {

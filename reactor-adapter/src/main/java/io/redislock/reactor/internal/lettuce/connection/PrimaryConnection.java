@@ -189,8 +189,9 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     }
 
     /** Why Lettuce has failed a command. After a shutdown, its own message names only the part that it met first. */
-    @Nullable String explain(Throwable failure) {
-        return isClientShutDown() ? SHUT_DOWN : failure instanceof Error ? failure.toString() : failure.getMessage();
+    String explain(Throwable failure) {
+        return isClientShutDown() ? SHUT_DOWN
+                : failure instanceof Error ? failure.toString() : ConnectFailures.messageOf(failure);
     }
 
     /** Nothing but the shutdown of its client closes the present connection while this is open. */

@@ -14,6 +14,7 @@ import io.redislock.reactor.internal.time.FailedFeatureRetryBackoff;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.HexFormat;
+import java.util.Objects;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Predicate;
@@ -116,7 +117,7 @@ public final class PubSubFallbackWaiterNotifier {
     private void fallBackToPolling(Throwable failure) {
         boolean hadWorked = subscriptions != null;
         subscriptions = null;
-        whyUnavailable = String.valueOf(failure.getMessage()).replaceFirst("\\.$", "")
+        whyUnavailable = Objects.toString(failure.getMessage(), failure.toString()).replaceFirst("\\.$", "")
                 + (RedisErrorKind.of(failure) == RedisErrorKind.DENIED ? ". Grant " + dialect.requiredAclRules() : "");
         if (isUnsupportedOrDenied(failure)) {
             publishing = false;

@@ -1,0 +1,23 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.lettuce.core.ClientOptions;
+import io.lettuce.core.RedisConnectionException;
+import java.nio.channels.ClosedChannelException;
+import org.junit.jupiter.api.Test;
+import reactor.core.publisher.Mono;
+
+class ConnectFailuresTest {
+
+    @Test
+    void failureWithoutAMessageIsNamedByItsClass() {
+        Throwable closed = new ClosedChannelException();
+
+        assertThat(ConnectFailures.describe(new RedisConnectionException("Unable to connect", closed)))
+                .isEqualTo("Unable to connect: " + closed);
+        assertThat(ConnectFailures.describe(closed)).isEqualTo(closed.toString());
+        assertThat(new PrimaryConnection(Mono.never(), ClientOptions.create()).explain(closed))
+                .isEqualTo(closed.toString());
+    }
+}
