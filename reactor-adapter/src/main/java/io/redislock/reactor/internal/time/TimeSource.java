@@ -79,6 +79,17 @@ public interface TimeSource extends LeaseClock {
         return Mono.create(sink -> sink.onCancel(schedule(() -> sink.success(0L), delay)));
     }
 
+    /**
+     * Like {@link #delay}, but takes longer when the process is short of CPU. Linux throttles a container by freezing
+     * it for part of every 100 ms. The steps are well below that, because a longer one could span a whole freeze and
+     * still end on time.
+     */
+    default Mono<Long> delayInShortSteps(Duration delay) {
+        Duration step = Duration.ofMillis(20);
+        long steps = delay.dividedBy(step);
+        return steps == 0 ? delay(delay) : delay(step).repeat(steps - 1).last();
+    }
+
     /** Like {@link #delay}, but emits on a thread that may run the application's code, instead of on the timer. */
     default Mono<Long> delayThenLeaveTimerThread(Duration delay) {
         return Mono.create(sink ->

@@ -16,6 +16,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Future;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -33,7 +34,7 @@ import reactor.core.publisher.MonoSink;
  *     connect method is interrupted.
  * <li>Netty assigns connections to its event loops round robin, and a connection that gets a blocked loop neither opens
  *     nor times out. If any loop is known to be blocked, Lettuce's connect method is called a few more times, to get a
- *     free loop.
+ *     free loop. That waits until there is one, because the loops may be busy with the handshakes of earlier calls.
  * <li>If the outcome is lost for any other reason, the attempt fails well after Lettuce's timeouts should have ended
  *     it.
  * </ul>
@@ -51,8 +52,10 @@ public final class ConnectAttempt<T> {
     private final Duration timeout;
     private final Supplier<? extends CompletionStage<T>> connectCall;
     private final MonoSink<T> sink;
-    /** Counts the ticks that have found a loop blocked. Only the thread that runs the ticks uses this field. */
+    /** Only the thread that runs the ticks uses these three fields. */
     private int extraRounds;
+    private @Nullable Future<?> probe;
+    private long probeTick;
     @GuardedBy("this")
     private boolean settled;
     @GuardedBy("this")
@@ -121,13 +124,26 @@ public final class ConnectAttempt<T> {
         } else if (TICK_PERIOD.multipliedBy(ticks).compareTo(timeout) > 0) {
             failUnlessSettled(new RedisConnectionException("Lettuce has neither connected nor failed within "
                     + timeout));
-        } else if (EventLoopWatchdog.isAnyLoopBlocked() && extraRounds++ < MAX_EXTRA_ROUNDS) {
+        } else if (EventLoopWatchdog.isAnyLoopBlocked() && extraRounds < MAX_EXTRA_ROUNDS && findsFreeLoop(ticks)) {
+            extraRounds++;
             // Connecting through Sentinel takes two loops: one for the Sentinel, then one for the primary. If the
             // client has only two, a single retry would give the primary the same loop every time. The steps of two
             // retries interleave, so their connections to the primary can get different loops.
             scheduleConnectCall();
             scheduleConnectCall();
         }
+    }
+
+    /** A loop is free if it runs a probe by the next tick. Each round needs a new one, as it adds to the load. */
+    private boolean findsFreeLoop(long tick) {
+        if (probe == null) {
+            probe = EventLoopWatchdog.probeForFreeLoop();
+            probeTick = tick;
+        } else if (probe.isDone()) {
+            probe = null;
+            return tick == probeTick + 1;
+        }
+        return false;
     }
 
     private void scheduleConnectCall() {

@@ -19,7 +19,7 @@ import reactor.core.publisher.Mono;
  * are made when there is no open connection, or when the server rejects writes.
  *
  * <p>An attempt to connect may hang, and so may Lettuce's own reconnect. The next attempt therefore starts without
- * waiting for either to end.
+ * waiting for either to end. The pauses grow when the process is short of CPU, or attempts would pile up.
  */
 final class StuckConnectionReconnector {
 
@@ -36,14 +36,6 @@ final class StuckConnectionReconnector {
     private static final Duration MAX_ATTEMPT_INTERVAL = Duration.ofSeconds(1);
     /** Attempts to connect overlap while the server is silent, especially under an extended timeout. */
     private static final int MAX_CONCURRENT_ATTEMPTS = 5;
-    /**
-     * The pause between attempts to connect is a chain of delays of this length, so that it grows when the process is
-     * short of CPU. Otherwise attempts would pile up in an overloaded process.
-     *
-     * <p>Linux throttles a container by freezing it for part of every 100 ms. Keep this value well below that, because
-     * a longer step could span a whole freeze and still end on time.
-     */
-    private static final Duration TICK_PERIOD = Duration.ofMillis(20);
 
     private static final AsyncLogger LOG =
             AsyncLogger.of("io.redislock.reactor.internal.lettuce.connection.ConnectionMonitor");
@@ -122,17 +114,12 @@ final class StuckConnectionReconnector {
         Disposable.Swap attempts = Disposables.swap();
         // The first attempt needs to see this field, and may begin on the timer before subscribe() returns.
         reconnectTask = attempts;
-        attempts.update(delayInShortSteps(firstPause)
-                .concatWith(Mono.defer(() -> delayInShortSteps(randomAttemptInterval())).repeat())
+        attempts.update(time.delayInShortSteps(firstPause)
+                .concatWith(Mono.defer(() -> time.delayInShortSteps(randomAttemptInterval())).repeat())
                 .onBackpressureDrop()
                 .flatMap(tick -> connectAttempt.doOnError(this::recordConnectFailure).onErrorComplete().then(),
                         MAX_CONCURRENT_ATTEMPTS)
                 .subscribe());
-    }
-
-    private Mono<Long> delayInShortSteps(Duration pause) {
-        long ticks = pause.dividedBy(TICK_PERIOD);
-        return ticks == 0 ? time.delay(pause) : time.delay(TICK_PERIOD).repeat(ticks - 1).last();
     }
 
     private static Duration randomAttemptInterval() {

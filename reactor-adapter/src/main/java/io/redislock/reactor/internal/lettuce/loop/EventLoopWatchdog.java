@@ -2,14 +2,20 @@ package io.redislock.reactor.internal.lettuce.loop;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.netty.util.concurrent.EventExecutor;
+import io.netty.util.concurrent.EventExecutorGroup;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.thread.EventLoopBudget;
 import io.redislock.reactor.internal.time.PerSubjectThrottle;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -19,7 +25,8 @@ import org.jspecify.annotations.Nullable;
  * <p>While the connection awaits a reply, the loop is given a small task to run, the <i>probe</i>. The loop counts as
  * blocked when it neither runs the probe nor handles a command for several ticks of the timer. Ticks are counted
  * instead of elapsed time, because a garbage collection or a suspended process stops the timer too, and so causes no
- * false alarm.
+ * false alarm. The ticks of a suspect loop also stretch under a CPU limit, or a few TLS handshakes would look like
+ * blocking code, and cause further ones.
  */
 public final class EventLoopWatchdog {
 
@@ -32,14 +39,15 @@ public final class EventLoopWatchdog {
 
     /** The name must not change, because operators filter by it. */
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.lettuce.loop.LoopWatch");
-    /** Counts watchdogs, of which one loop may have several. */
-    private static final AtomicInteger BLOCKED_LOOP_COUNT = new AtomicInteger();
+    /** One loop may have several watchdogs. */
+    private static final Set<EventLoopWatchdog> BLOCKED = ConcurrentHashMap.newKeySet();
     private static final PerSubjectThrottle WARNING_LIMIT = new PerSubjectThrottle(TimeSource.SYSTEM,
             Duration.ofSeconds(10), Integer.MAX_VALUE);
 
     private final EventExecutor loop;
     private final BooleanSupplier awaitsReply;
     private final Runnable onBlocked;
+    private final TimeSource time;
 
     /** Knows the loop's thread and its progress. It is {@code null} until the first probe has run. */
     private volatile @Nullable EventLoopBudget budget;
@@ -55,6 +63,11 @@ public final class EventLoopWatchdog {
 
     /** The timer's thread calls {@code onBlocked} at each tick while the loop is blocked. */
     public EventLoopWatchdog(EventExecutor loop, BooleanSupplier awaitsReply, Runnable onBlocked) {
+        this(loop, awaitsReply, onBlocked, TimeSource.SYSTEM);
+    }
+
+    EventLoopWatchdog(EventExecutor loop, BooleanSupplier awaitsReply, Runnable onBlocked, TimeSource time) {
+        this.time = time;
         this.loop = loop;
         this.awaitsReply = awaitsReply;
         this.onBlocked = onBlocked;
@@ -73,7 +86,20 @@ public final class EventLoopWatchdog {
 
     /** A new connection would hang if Netty assigned it to a blocked loop. */
     public static boolean isAnyLoopBlocked() {
-        return BLOCKED_LOOP_COUNT.get() > 0;
+        return !BLOCKED.isEmpty();
+    }
+
+    /** The result completes when any loop in the group of a blocked one has worked off its current tasks. */
+    public static Future<?> probeForFreeLoop() {
+        CompletableFuture<Boolean> ran = new CompletableFuture<>();
+        List<EventExecutorGroup> groups = BLOCKED.stream()
+                .map(watchdog -> Objects.requireNonNullElse(watchdog.loop.parent(), watchdog.loop)).distinct().toList();
+        try {
+            groups.forEach(group -> group.forEach(sibling -> sibling.execute(() -> ran.complete(true))));
+        } catch (RejectedExecutionException shutDown) {
+            ran.complete(true);
+        }
+        return groups.isEmpty() ? CompletableFuture.completedFuture(true) : ran;
     }
 
     public synchronized boolean isBlocked() {
@@ -99,7 +125,11 @@ public final class EventLoopWatchdog {
         if (!tickScheduled && trySubmitProbe()) {
             tickScheduled = true;
             lastProgress = handledCommandAndReplyCount();
-            TimeSource.SYSTEM.schedule(this::checkForBlockedLoop, TICK_PERIOD);
+            if (stuckTicks == 0 || blocked) {
+                time.schedule(this::checkForBlockedLoop, TICK_PERIOD);
+            } else {
+                time.delayInShortSteps(TICK_PERIOD).subscribe(tick -> checkForBlockedLoop());
+            }
         }
     }
 
@@ -122,7 +152,7 @@ public final class EventLoopWatchdog {
         stuckTicks = 0;
         if (blocked) {
             blocked = false;
-            BLOCKED_LOOP_COUNT.decrementAndGet();
+            BLOCKED.remove(this);
         }
     }
 
@@ -135,7 +165,7 @@ public final class EventLoopWatchdog {
             newlyBlocked = !blocked && stuckTicks >= stuckTickThreshold();
             if (newlyBlocked) {
                 blocked = true;
-                BLOCKED_LOOP_COUNT.incrementAndGet();
+                BLOCKED.add(this);
             }
             undecided = probePending && !blocked && !loop.isShuttingDown();
         }

@@ -1,13 +1,11 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
 import io.redislock.reactor.internal.time.TimeSource;
+import io.redislock.reactor.support.ThrottledTime;
 import java.time.Duration;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
-import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
-import reactor.core.scheduler.Scheduler;
 import reactor.test.scheduler.VirtualTimeScheduler;
 
 import static org.assertj.core.api.Assertions.assertThat;
@@ -42,28 +40,7 @@ class StuckConnectionReconnectorTest {
 
     /** @param millis of every 100 */
     private void beginInAProcessThatRuns(int millis) {
-        TimeSource time = new TimeSource() {
-            @Override
-            public long nanoTime() {
-                return clock.now(TimeUnit.NANOSECONDS);
-            }
-
-            @Override
-            public long wallMillis() {
-                return clock.now(TimeUnit.MILLISECONDS);
-            }
-
-            @Override
-            public Scheduler timerScheduler() {
-                return clock;
-            }
-
-            @Override
-            public Disposable schedule(Runnable task, Duration in) {
-                long phase = (clock.now(TimeUnit.MILLISECONDS) + in.toMillis()) % 100;
-                return TimeSource.super.schedule(task, phase < millis ? in : in.plusMillis(100 - phase));
-            }
-        };
+        TimeSource time = new ThrottledTime(clock, millis);
         new StuckConnectionReconnector(Mono.never().doOnSubscribe(each -> tries.incrementAndGet()), () -> true,
                 () -> false, time).startReconnecting("there is no connection", FIRST_PAUSE);
     }
