@@ -24,6 +24,7 @@ import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.EnumSource
 import org.junit.jupiter.params.provider.MethodSource
 import org.springframework.beans.factory.config.BeanDefinitionCustomizer
+import org.springframework.r2dbc.connection.ConnectionFactoryUtils
 import org.springframework.r2dbc.connection.R2dbcTransactionManager
 import org.springframework.transaction.TransactionDefinition
 import org.springframework.transaction.reactive.ReactiveResourceSynchronization
@@ -206,6 +207,33 @@ internal class StreamTransactionTest {
 
         assertThat(start(Caller.UNDER_A_LOCK, consumed.then())).succeedsWithin(Await.PATIENCE)
         assertCommitted(1, 2, 3)
+    }
+
+    /** Spring registers the connection's callback first. It then hashes the factory, as it binds the connection. */
+    @ParameterizedTest
+    @MethodSource("consumers")
+    fun streamMayEmitAndQueryWhileItsConsumerBindsAConnection(caller: Caller, passedOn: Boolean) = inApplication {
+        val binding = Sinks.empty<Void>()
+        val second = object : ConnectionFactory by database {
+            override fun hashCode(): Int {
+                val frames = Throwable().stackTrace.dropWhile { it.methodName != "bindResource" }
+                if (frames.getOrNull(1)?.className == ConnectionFactoryUtils::class.java.name) binding.tryEmitEmpty()
+                return 0
+            }
+        }
+        val used = CopyOnWriteArrayList<Any>()
+        val query = ConnectionFactoryUtils.getConnection(second).doOnNext(used::add).then()
+        val rest = query.then(streamEnded.asMono()).thenReturn(3)
+        val rows = Flux.concat(Mono.just(1), binding.asMono().thenReturn(2), rest)
+        val consumed = stream(caller, Shape.FLUX, if (passedOn) requiresNew.flux(rows) else rows).filter { it == 1 }
+            .flatMap { gate.asMono().then(query).then(open(streamEnded)) }
+        val call = start(caller, consumed.then())
+        Await.until("the stream waits") { binding.currentSubscriberCount() > 0 && gate.currentSubscriberCount() > 0 }
+        gate.tryEmitEmpty()
+
+        assertThat(call).succeedsWithin(Await.PATIENCE)
+        assertThat(used).hasSize(2).containsOnly(used[0])
+        assertCommitted()
     }
 
     @Test

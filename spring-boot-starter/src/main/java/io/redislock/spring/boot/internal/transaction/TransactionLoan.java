@@ -7,9 +7,11 @@ import java.util.AbstractSet;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Deque;
+import java.util.HashMap;
 import java.util.Iterator;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.function.Function;
@@ -21,7 +23,6 @@ import org.springframework.transaction.reactive.TransactionSynchronization;
 import org.springframework.transaction.reactive.TransactionSynchronizationManager;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
-import reactor.util.context.Context;
 
 /**
  * Lends the transaction that a nested call has begun to the consumer of that call's stream.
@@ -56,6 +57,9 @@ final class TransactionLoan {
     private @Nullable TransactionLoan covered;
     @GuardedBy("borrower")
     private boolean ended;
+    /** Connections that Spring is about to bind in the borrower. It would fail if they were lent before that. */
+    @GuardedBy("borrower")
+    private final Map<Object, Object> beingBound = new HashMap<>();
 
     TransactionLoan(TransactionContext lender, TransactionContext borrower) {
         this.lender = lender;
@@ -199,6 +203,8 @@ final class TransactionLoan {
     @GuardedBy("borrower")
     private void lend(TransactionState earlier) {
         TransactionState now = TransactionState.of(lender);
+        beingBound.keySet().removeIf(borrower.getResources()::containsKey);
+        beingBound.forEach(now.resources()::remove);
         lent = now.withCallbacks(watch(Objects.requireNonNullElse(now.callbacks(), streamCallbacks)).borrowed);
         lent.replace(earlier, borrower);
     }
@@ -230,16 +236,24 @@ final class TransactionLoan {
         /**
          * R2DBC adds a callback as it binds a connection to a database without a transaction. The stream may query that
          * database before its next element, and with a second connection, Spring would fail at the next suspension. So
-         * the callback binds its connection in the lender too, which is all that its {@code resume()} does.
+         * the lender gets the connection too. The callback's {@code resume()} reveals it, and only binds it.
          */
         @Override
         public boolean add(TransactionSynchronization callback) {
             boolean added = shared.add(callback);
             if (added && callback.getClass().getName().startsWith("org.springframework.r2dbc.")) {
-                callback.resume().onErrorComplete().contextWrite(Context.of(TransactionContext.class, lender))
-                        .subscribe();
+                callback.resume().then(TransactionContextManager.currentContext()).onErrorComplete()
+                        .contextWrite(TransactionContextManager.createTransactionContext())
+                        .subscribe(scratch -> scratch.getResources().forEach(this::bindInLender));
             }
             return added;
+        }
+
+        private void bindInLender(Object factory, Object connection) {
+            synchronized (borrower) {
+                beingBound.put(factory, connection);
+                lender.getResources().putIfAbsent(factory, connection);
+            }
         }
 
         @Override
