@@ -237,6 +237,33 @@ internal class StreamTransactionTest {
     }
 
     @Test
+    fun streamSeesWhatItsConsumerHasBoundOrUnboundAfterItsNextElement() = inApplication {
+        val look = manager.doOnNext { history += "session ${it.hasResource("session")}" }.then(Mono.empty<Int>())
+        val consumed = requiresNew.flux(Flux.concat(Flux.just(1, 2), look, Flux.just(3, 4), look)).flatMap { row ->
+            manager.doOnNext {
+                if (row == 1) it.bindResource("session", "open")
+                if (row == 3) it.unbindResource("session")
+            }
+        }
+
+        assertThat(start(Caller.UNDER_A_LOCK, consumed.then())).succeedsWithin(Await.PATIENCE)
+        assertThat(history.filter { it.startsWith("session") }).containsExactly("session true", "session false")
+    }
+
+    @Test
+    fun consumerSeesTheIsolationLevelOfTheStreamUntilItEnds() = inApplication {
+        val levels = CopyOnWriteArrayList<Int?>()
+        val look = manager.doOnNext { levels += it.currentTransactionIsolationLevel }.then()
+        val body = look.thenMany(requiresNew.flux(Flux.just(1)).flatMap { look }).then(look).thenReturn(0)
+        val serializable = TransactionDefinition.ISOLATION_SERIALIZABLE
+        val definition = DefaultTransactionDefinition().apply { isolationLevel = serializable }
+        val transaction = TransactionalOperator.create(R2dbcTransactionManager(database), definition)
+
+        assertThat(observe(plain.lockedMono("caller", transaction.transactional(body)))).succeedsWithin(Await.PATIENCE)
+        assertThat(levels).containsExactly(serializable, null, serializable)
+    }
+
+    @Test
     fun finishingWorkOfTheStreamItselfDoesNotFailTheCommit() = inApplication {
         val work = plain.finishingFlux("work", Flux.just(1).concatWith(gate.asMono().then(write(1)).thenReturn(2)))
         val call = start(Caller.UNDER_A_LOCK, requiresNew.flux(work).take(1).then(write(2)).then(open(gate)))
