@@ -56,10 +56,13 @@ class ErrorOnEventLoopTest {
             deployment.resources(ClientResources.builder().nettyCustomizer(new FaultInjector())), proxy.uri()));
     private final LoggedLines log = deployment.closeAfterTest(new LoggedLines());
     private final AtomicBoolean triggered = new AtomicBoolean();
+    private final AtomicBoolean failTracking = new AtomicBoolean();
     private volatile Fault fault;
 
     /** What happens once Lettuce has queued the trigger's command for a reply. */
-    enum Fault { WRITE_IS_LOST, WRITE_THROWS, READ_THROWS_AFTER_TIMEOUT, SOCKET_THROWS_AFTER_TIMEOUT }
+    enum Fault {
+        WRITE_IS_LOST, LOST_WRITE_TIMES_OUT, WRITE_THROWS, READ_THROWS_AFTER_TIMEOUT, SOCKET_THROWS_AFTER_TIMEOUT
+    }
 
     @ParameterizedTest
     @ValueSource(strings = {"take", "query", "extend", "release", "inspect", "acquire"})
@@ -131,6 +134,15 @@ class ErrorOnEventLoopTest {
         client.addListener(new CommandListener() { });
 
         assertNoReplyIsShifted();
+    }
+
+    @Test
+    void errorInTheFirstReadOfTheReplacementReplacesThatToo() {
+        fault = Fault.WRITE_THROWS;
+        failTracking.set(true);
+
+        assertNoReplyIsShifted();
+        assertThat(failTracking).isFalse();
     }
 
     @Test
@@ -218,10 +230,17 @@ class ErrorOnEventLoopTest {
 
         @Override
         public void write(ChannelHandlerContext context, Object message, ChannelPromise promise) {
-            if (fault == null || !isFirstTrigger(message)) {
+            if (triggered.get() && message instanceof RedisCommand<?, ?, ?> command && command.getArgs() != null
+                    && command.getArgs().toCommandString().contains("TRACKING") && failTracking.getAndSet(false)) {
+                context.write(message, promise);
+                context.pipeline().get(CommandHandler.class).getStack().remove()
+                        .completeExceptionally(new InternalError("while reading"));
+            } else if (fault == null || !isFirstTrigger(message)) {
                 context.write(message, promise);
             } else if (fault == Fault.WRITE_THROWS) {
                 throw new StackOverflowError();
+            } else if (fault == Fault.LOST_WRITE_TIMES_OUT) {
+                ((RedisCommand<?, ?, ?>) message).completeExceptionally(new RedisCommandTimeoutException());
             } else if (fault != Fault.WRITE_IS_LOST) {
                 context.write(message, promise);
                 ((RedisCommand<?, ?, ?>) message).completeExceptionally(new RedisCommandTimeoutException());

@@ -6,6 +6,7 @@ import io.lettuce.core.output.StatusOutput;
 import io.lettuce.core.protocol.Command;
 import io.lettuce.core.protocol.CommandArgs;
 import io.lettuce.core.protocol.CommandType;
+import io.lettuce.core.protocol.CommandWrapper;
 import io.lettuce.core.protocol.CompleteableCommand;
 import io.lettuce.core.protocol.ProtocolKeyword;
 import io.lettuce.core.protocol.RedisCommand;
@@ -260,6 +261,11 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
     /** Whether the answer cannot be read, because the thread that reads it is busy with something else. */
     public boolean isEventLoopBlocked() {
         return outbox != null && outbox.isEventLoopBlocked();
+    }
+
+    /** Whether this is a {@code StoreCommand}, or a wrapper of one, that was never encoded. Ask on the event loop. */
+    public static boolean isUnencoded(RedisCommand<?, ?, ?> command) {
+        return CommandWrapper.unwrap(command) instanceof StoreCommand<?> ours && !ours.encoded;
     }
 
     public int timesWritten() {

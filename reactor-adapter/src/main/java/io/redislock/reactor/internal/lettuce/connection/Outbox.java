@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
 import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.protocol.CommandHandler;
 import io.lettuce.core.protocol.CommandType;
 import io.lettuce.core.protocol.RedisCommand;
 import io.lettuce.core.tracing.TraceContext;
@@ -92,7 +93,7 @@ public final class Outbox implements CommandOutbox {
                     () -> sendLater(Objects.requireNonNull(eventLoop)));
             this.eventLoop = connection.getResources().eventExecutorGroup().next(); // so that none goes uncounted
         }
-        Channel channel = connection == null ? null : HiddenField.channelOf(connection);
+        Channel channel = channel();
         if (channel != null) {
             runsOn(channel.eventLoop());
         }
@@ -100,7 +101,7 @@ public final class Outbox implements CommandOutbox {
 
     /** To be called for each socket of the connection. */
     void prepareChannel() {
-        Channel channel = connection == null ? null : HiddenField.channelOf(connection);
+        Channel channel = channel();
         if (channel != null) {
             ReadErrorReporter.installOn(channel, this::markOutOfStep);
         }
@@ -390,11 +391,31 @@ public final class Outbox implements CommandOutbox {
             } else if (!batch.isEmpty()) {
                 connection.dispatch(batch);
             }
+            for (RedisCommand<String, String, ?> command : batch) {
+                if (StoreCommand.isUnencoded(command)) { // usually, the connection is down
+                    checkForLostWrites();
+                    break;
+                }
+            }
         } catch (RuntimeException refused) {
             batch.forEach(command -> command.completeExceptionally(refused));
         } catch (Error halfWritten) {
             outOfStep = halfWritten; // first, because any call could overflow the stack again
             executeOnEventLoop(() -> batch.forEach(command -> command.completeExceptionally(halfWritten)));
         }
+    }
+
+    /** The command itself may never see its wrong reply, because a wrapper that has timed out passes nothing on. */
+    private void checkForLostWrites() {
+        Channel channel = channel();
+        CommandHandler lettuce = channel != null && channel.isActive() && channel.eventLoop().inEventLoop()
+                ? channel.pipeline().get(CommandHandler.class) : null;
+        if (lettuce != null && lettuce.getStack().stream().anyMatch(StoreCommand::isUnencoded)) {
+            markOutOfStep(new IllegalStateException("A command awaits a reply, but was never written"));
+        }
+    }
+
+    private @Nullable Channel channel() {
+        return connection == null ? null : HiddenField.channelOf(connection);
     }
 }

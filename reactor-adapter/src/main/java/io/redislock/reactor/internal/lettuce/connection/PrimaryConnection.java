@@ -69,6 +69,8 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     private volatile @Nullable Tracking tracking;
     /** Only a replacement helps: this server answers, but accepts no writes. */
     private volatile boolean refusing;
+    /** The next connection then waits a moment, or a cause that recurs would reconnect in a tight loop. */
+    private volatile boolean outOfStepAgain;
     private volatile boolean closed;
     /** Emits when other processes have had time to leave the old primary too; usually {@code null}. */
     private volatile @Nullable Mono<Long> heldOff;
@@ -103,9 +105,10 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     private void switchTrackingOn() {
         Tracking present = tracking;
-        StatefulRedisConnection<String, String> connection = connection();
+        Outbox outbox = outbox();
+        StatefulRedisConnection<String, String> connection = outbox.connection();
         if (present != null && connection != null) {
-            present.connected(connection);
+            present.connected(connection, outbox::markOutOfStep);
         }
     }
 
@@ -291,7 +294,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     private void search(String reason) {
         if (!isOver()) {
-            monitor.startReconnecting(reason, connection() == null ? Duration.ZERO
+            monitor.startReconnecting(reason, connection() == null && !outOfStepAgain ? Duration.ZERO
                     : StuckConnectionReconnector.FIRST_ATTEMPT_DELAY);
         }
     }
@@ -399,12 +402,14 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         if (shifted != outbox()) {
             return;
         }
-        if (outOfStepWarnings.tryAcquire(OUT_OF_STEP)) {
+        outOfStepAgain = !outOfStepWarnings.tryAcquire(OUT_OF_STEP);
+        if (!outOfStepAgain) {
             LOG.warn("Replacing the connection to " + remoteAddress() + ": " + OUT_OF_STEP + " (" + sign + ")", sign);
         }
         Optional.ofNullable(tracking).ifPresent(Tracking::disconnected);
         disconnect();
         search(OUT_OF_STEP);
+        outOfStepAgain = false;
     }
 
     public boolean isHoldingOff() {

@@ -43,7 +43,7 @@ public final class ReadErrorReporter extends ChannelInboundHandlerAdapter {
 
     @Override
     public void exceptionCaught(ChannelHandlerContext context, Throwable failure) {
-        if (StoreCommand.isOrWrapsError(failure)) {
+        if (StoreCommand.isOrWrapsError(failure) && !((CommandHandler) lettuce.handler()).getStack().isEmpty()) {
             onError.accept(failure);
         }
         context.fireExceptionCaught(failure);

@@ -9,6 +9,7 @@ import io.lettuce.core.codec.StringCodec;
 import io.lettuce.core.protocol.ProtocolVersion;
 import io.redislock.reactor.internal.lettuce.command.LettuceReactiveApiShim;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
+import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.pubsub.PubSubFallbackWaiterNotifier;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.time.FailedFeatureRetryBackoff;
@@ -16,6 +17,7 @@ import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
 import reactor.core.Disposable;
@@ -67,11 +69,16 @@ final class Tracking implements PushListener {
         return watching;
     }
 
-    /** There is a connection, which may be the same one after a reconnect. */
-    void connected(StatefulRedisConnection<String, String> connection) {
+    /**
+     * There is a connection, which may be the same one after a reconnect.
+     *
+     * @param onError gets an {@code Error} that fails the command. That is sent during the read in which the
+     *     {@link ReadErrorReporter} is installed, and which it therefore misses.
+     */
+    void connected(StatefulRedisConnection<String, String> connection, Consumer<Throwable> onError) {
         connection.removeListener(this); // it is the same one after a reconnect
         connection.addListener(this);
-        switchingOn.update(switchOn(connection).subscribe(ok -> {
+        switchingOn.update(switchOn(connection, onError).subscribe(ok -> {
             watching = true;
             fallback.stop();
             watcher.mayHaveChanged(keys);
@@ -104,7 +111,7 @@ final class Tracking implements PushListener {
     }
 
     /** Emits if the server agrees while this socket lives. */
-    private Mono<String> switchOn(StatefulRedisConnection<String, String> connection) {
+    private Mono<String> switchOn(StatefulRedisConnection<String, String> connection, Consumer<Throwable> onError) {
         if (!speaksResp3(connection)) {
             fallBack("it requires RESP3", connection); // the server would accept the command and then push nothing
             return Mono.empty();
@@ -112,6 +119,7 @@ final class Tracking implements PushListener {
         AtomicBoolean refusedBefore = new AtomicBoolean();
         return Mono.defer(() -> LettuceReactiveApiShim.commandsOf(connection)
                 .clientTracking(TrackingArgs.Builder.enabled().noloop()))
+                .doOnError(StoreCommand::isOrWrapsError, onError)
                 .doOnError(failure -> WriteProbe.isInconclusiveError(failure) && !refusedBefore.getAndSet(true),
                         refusal -> fallBack(refusal.getMessage()
                                 + (RedisErrorKind.of(refusal) == RedisErrorKind.DENIED
