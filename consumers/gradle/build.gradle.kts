@@ -16,7 +16,6 @@ repositories {
 dependencies {
     implementation(platform("io.redislock:reactive-redis-lock-bom:0.1.0-SNAPSHOT"))
     implementation("io.redislock:reactive-redis-lock-spring-boot-starter")
-    implementation("org.springframework.boot:spring-boot-starter-data-redis-reactive")
     testImplementation("io.redislock:reactive-redis-lock-test")
 }
 // end

@@ -1,13 +1,8 @@
-spring:
-  data:
-    redis:
-      url: redis://localhost:6379
-      connect-timeout: 5s
-      timeout: 5s
 redislock:
+  connection.url: redis://localhost:6379?timeout=5s # omit with Spring Data Redis
   key-prefix: "bank:"
   expiry: 30s
   wait-at-most: 10s
   drain-timeout: 20s
 management: # requires Actuator
-  endpoints.web.exposure.include: health,redislocks
+  endpoints.web.exposure.include: health,redislocks # add to your existing list

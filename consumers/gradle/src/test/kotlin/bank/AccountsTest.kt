@@ -20,8 +20,6 @@ import redis.embedded.ports.EphemeralPortProvider
     "redislock.expiry=1m",
     "redislock.command-timeout=1m",
     "redislock.wait-at-most=2m",
-    "spring.data.redis.connect-timeout=1m",
-    "spring.data.redis.timeout=1m",
 )
 @DirtiesContext
 class AccountsTest @Autowired constructor(private val accounts: Accounts, private val ledger: Ledger) {
@@ -58,7 +56,7 @@ class AccountsTest @Autowired constructor(private val accounts: Accounts, privat
         @DynamicPropertySource
         fun startRedis(properties: DynamicPropertyRegistry) {
             redis.start()
-            properties.add("spring.data.redis.url") { "redis://localhost:${redis.ports().first()}" }
+            properties.add("redislock.connection.url") { "redis://localhost:${redis.ports().first()}" }
         }
 
         @JvmStatic
