@@ -20,11 +20,14 @@ import java.util.concurrent.ExecutionException;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import reactor.core.publisher.Mono;
 
 /** Connecting fails where Lettuce or Reactor would leave it without an outcome. */
+@Tag("slow")
+@Tag("versions")
 class ConnectAttemptsEndTest {
 
     enum ConnectionSetup { OWN_ADDRESS, GIVEN_ADDRESS, SEVERAL_ADDRESSES, SENTINELS, CLUSTER, FENCED_WRITES }

@@ -7,6 +7,7 @@ import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.FaultProxy;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -14,6 +15,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 import static org.assertj.core.api.Assertions.assertThatExceptionOfType;
 
 /** The messages that quote an error reply. */
+@Tag("slow")
+@Tag("versions")
 class ErrorTextTest {
 
     @RegisterExtension

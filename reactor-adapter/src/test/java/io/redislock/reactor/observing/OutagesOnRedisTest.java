@@ -27,6 +27,8 @@ import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 
 /** What real servers refuse reaches the log once, whichever call met it. */
+@Tag("slow")
+@Tag("versions")
 class OutagesOnRedisTest {
 
     private static final LockOptions PATIENT = LockOptions.defaults().commandTimeout(Await.PATIENCE).noWait();
@@ -99,8 +101,6 @@ class OutagesOnRedisTest {
     }
 
     @Test
-    @Tag("slow")
-    @Tag("versions")
     void cluster() {
         try (RedisCluster cluster = RedisCluster.start(3, 0);
                 RedisClusterClient shards = RedisClusterClient.create(cluster.uris().get(0))) {
@@ -109,8 +109,6 @@ class OutagesOnRedisTest {
     }
 
     @Test
-    @Tag("slow")
-    @Tag("versions")
     void independentServers() {
         try (EmbeddedRedis second = EmbeddedRedis.start(); EmbeddedRedis third = EmbeddedRedis.start();
                 RedisClient toSecond = RedisClient.create(client.getResources(), second.uri());

@@ -11,10 +11,12 @@ import java.util.Random;
 import io.redislock.examples.fencedwrites.Audit.Change;
 import io.redislock.testsupport.Await;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Flux;
 
 /** Many writers at once, with tokens in any order, some of them equal: whatever the order, the greatest stays. */
+@Tag("slow")
 class SqlReportsRaceTest {
 
     private static final int ROUNDS = 200;

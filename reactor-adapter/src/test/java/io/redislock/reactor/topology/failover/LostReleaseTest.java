@@ -150,6 +150,8 @@ class LostReleaseTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void releasesFollowAPrimaryThatIsDemotedAndKeepsItsClients() {
         ReplicatedRedis redis = deployment.closeAfterTest(ReplicatedRedis.start(1));
         RedisNode old = redis.primary();
@@ -214,6 +216,8 @@ class LostReleaseTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void lostPermitsAreFreedBesideALiveOneWhileMemoryIsFull() {
         RedisServer server = deployment.closeAfterTest(EmbeddedRedis.start());
         FaultProxy address = deployment.closeAfterTest(FaultProxy.to(server));

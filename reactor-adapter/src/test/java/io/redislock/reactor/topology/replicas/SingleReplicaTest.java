@@ -88,6 +88,8 @@ class SingleReplicaTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void failoverConfirmsOnlyWhatTheNewPrimaryHas() {
         RedisLock held = get(locks.acquireOrFail("held", CONNECTED));
         replica.cutOff();

@@ -6,6 +6,7 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.RedisLockAutoConfiguration;
 import io.redislock.testsupport.Await;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
@@ -15,6 +16,8 @@ import org.springframework.boot.test.system.OutputCaptureExtension;
 import reactor.core.publisher.Mono;
 
 @ExtendWith(OutputCaptureExtension.class)
+@Tag("slow")
+@Tag("versions")
 class ExcludedLocksTest {
 
     @Test

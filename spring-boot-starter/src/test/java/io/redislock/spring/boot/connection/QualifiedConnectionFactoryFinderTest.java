@@ -24,6 +24,7 @@ import java.util.UUID;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -70,6 +71,8 @@ class QualifiedConnectionFactoryFinderTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void propertiesMetersObservationsHealthAndEndpointFollowTheLocks() throws Exception {
         try (ConfigurableApplicationContext service =
                 WebFluxApplication.start(beans -> beans.registerBean(LockRedis.class),

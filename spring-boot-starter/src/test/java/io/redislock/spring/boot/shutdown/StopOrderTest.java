@@ -24,6 +24,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -40,6 +41,8 @@ import org.springframework.util.ReflectionUtils;
 import reactor.core.publisher.Mono;
 
 /** The locks drain after the beans that use them have stopped, and before any connection factory does. */
+@Tag("slow")
+@Tag("versions")
 class StopOrderTest {
 
     private static RedisServer server;

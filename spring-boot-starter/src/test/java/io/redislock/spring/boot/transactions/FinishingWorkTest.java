@@ -33,6 +33,8 @@ import reactor.core.publisher.Sinks;
 
 /** What a transaction waits for, and what ends that wait. {@code CallTreeTest} checks the resulting rows. */
 @ExtendWith(OutputCaptureExtension.class)
+@Tag("slow")
+@Tag("versions")
 class FinishingWorkTest extends DeadlineFixture {
 
     static final List<Arguments> UNRELATED_WORK = inAndOutsideALock("callable", "callables", "flight", "leader");
@@ -163,8 +165,6 @@ class FinishingWorkTest extends DeadlineFixture {
 
     @ParameterizedTest
     @FieldSource("UNRELATED_WORK")
-    @Tag("slow")
-    @Tag("versions")
     void commitIgnoresWorkThatNeverUsesItsConnection(Owner owner, String kind) {
         run(() -> {
             startAndTimeOut(owner, unrelatedWork(kind), Mono.empty());
@@ -175,8 +175,6 @@ class FinishingWorkTest extends DeadlineFixture {
 
     @ParameterizedTest
     @FieldSource("UNRELATED_WORK")
-    @Tag("slow")
-    @Tag("versions")
     void rollbackIgnoresWorkThatNeverUsesItsConnection(Owner owner, String kind) {
         run(() -> {
             startAndTimeOut(owner, unrelatedWork(kind), soldOut());
@@ -209,8 +207,6 @@ class FinishingWorkTest extends DeadlineFixture {
     /** The job might be waiting for a row that the transaction has locked. */
     @ParameterizedTest
     @EnumSource(names = {"UNDER_A_LOCK", "OUTSIDE_ANY_LOCK"})
-    @Tag("slow")
-    @Tag("versions")
     void rollbackGivesUpOnAJobThatIsNeverCancelled(Owner owner) {
         run(() -> {
             startAndTimeOut(owner, startedWithoutAwaiting(finishing(work)).then(Mono.never()), soldOut());
@@ -260,8 +256,6 @@ class FinishingWorkTest extends DeadlineFixture {
 
     @ParameterizedTest
     @FieldSource("LOSSES")
-    @Tag("slow")
-    @Tag("versions")
     void lossEndsTheWaitEvenIfTheWorkDoesNotStop(Owner owner, String loss) {
         run(() -> {
             startAndTimeOut(owner, finishing(locks.withLockCallable("other", lock -> block())), soldOut());

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.support.FlushedLog;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.boot.test.system.CapturedOutput;
@@ -18,6 +19,8 @@ import reactor.core.publisher.Sinks;
 import reactor.util.context.Context;
 
 @ExtendWith(OutputCaptureExtension.class)
+@Tag("slow")
+@Tag("versions")
 class FlightTransactionTest extends TransactionFixture {
 
     private final Mono<String> transaction = TransactionContextManager.currentContext().thenReturn("inside")

@@ -8,6 +8,7 @@ import java.lang.reflect.Proxy;
 
 import io.redislock.LockNotAcquiredException;
 import io.redislock.testsupport.Await;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.reactivestreams.Publisher;
 import org.springframework.aop.framework.ProxyFactory;
@@ -22,6 +23,8 @@ import org.springframework.transaction.annotation.Transactional;
 import reactor.core.publisher.Mono;
 
 /** However many proxies a call passes, it acquires its lock once, around its transaction. */
+@Tag("slow")
+@Tag("versions")
 class LockedLayersTest extends TransactionFixture {
 
     @Test

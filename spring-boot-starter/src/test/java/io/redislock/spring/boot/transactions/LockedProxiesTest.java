@@ -14,6 +14,7 @@ import io.redislock.spring.boot.internal.locked.LockedMethods;
 import io.redislock.testsupport.Await;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -32,6 +33,8 @@ import reactor.core.scheduler.Schedulers;
 
 /** The lock holds on every kind of proxy, and against advice that is less well-behaved than a {@code Neighbor}. */
 @ExtendWith(OutputCaptureExtension.class)
+@Tag("slow")
+@Tag("versions")
 class LockedProxiesTest extends TransactionFixture {
 
     private static final MethodInterceptor DEFERRING = call -> Mono.defer(() -> proceed(call));

@@ -6,6 +6,7 @@ import io.redislock.spring.boot.support.FlushedLog;
 import io.redislock.testsupport.Await;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -17,6 +18,8 @@ import reactor.core.publisher.Mono;
 
 /** A database that stops answering keeps a lock beyond one expiry only if it may still commit, and never silently. */
 @ExtendWith(OutputCaptureExtension.class)
+@Tag("slow")
+@Tag("versions")
 class SilentDatabaseTest extends DeadlineFixture {
 
     private static final String ABANDONED = "has not begun or rolled back within 77000 ms";

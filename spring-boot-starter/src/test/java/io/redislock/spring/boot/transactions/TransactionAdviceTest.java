@@ -12,6 +12,7 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisServer;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.aop.Pointcut;
@@ -32,6 +33,8 @@ import reactor.core.publisher.Mono;
 
 /** Guarding reactive transactions does not show in the application's own transaction advice. */
 @ExtendWith(OutputCaptureExtension.class)
+@Tag("slow")
+@Tag("versions")
 class TransactionAdviceTest extends TransactionFixture {
 
     @Test

@@ -10,6 +10,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -33,6 +34,8 @@ import reactor.core.publisher.Sinks;
 
 /** The lock waits for the transactions begun inside it, however they are declared, and for no others. */
 @ExtendWith(OutputCaptureExtension.class)
+@Tag("slow")
+@Tag("versions")
 class TransactionKindsTest extends TransactionFixture {
 
     @Test

@@ -136,6 +136,8 @@ internal class KotlinRecipesTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun lockedFunctionIsRetriedUntilRedisIsBack() {
         runner.withBean(OrderController::class.java, { OrderController { "receipt" } }).run { context ->
             runTest {

@@ -13,6 +13,7 @@ import kotlinx.coroutines.reactor.awaitSingle
 import kotlinx.coroutines.reactor.mono
 import org.assertj.core.api.Assertions.assertThat
 import org.assertj.core.api.Assertions.catchThrowable
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.extension.ExtendWith
 import org.mockito.Mockito.mock
@@ -31,6 +32,8 @@ import reactor.core.publisher.Mono
 
 /** Caches, jobs and fallbacks on suspending functions. */
 @ExtendWith(OutputCaptureExtension::class)
+@Tag("slow")
+@Tag("versions")
 internal class SuspendingRecipesTest {
     private val locks = InMemoryLocks()
     private val runner =

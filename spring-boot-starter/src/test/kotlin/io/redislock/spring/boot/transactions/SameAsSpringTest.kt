@@ -6,6 +6,7 @@ import java.util.UUID
 import java.util.concurrent.TimeUnit
 import java.util.concurrent.atomic.AtomicInteger
 import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.Timeout
 import org.springframework.boot.test.context.runner.ApplicationContextRunner
@@ -16,6 +17,8 @@ import org.springframework.r2dbc.connection.R2dbcTransactionManager
  * Runs each generated [Program] on plain Spring, and then with each [Locking] on the starter. Since nothing is
  * cancelled, all runs must have the same history. `CONTRIBUTING.md` shows how to run other seeds.
  */
+@Tag("slow")
+@Tag("versions")
 internal class SameAsSpringTest {
     private val skipped = AtomicInteger()
 

@@ -10,11 +10,14 @@ import kotlinx.coroutines.flow.flowOn
 import kotlinx.coroutines.runBlocking
 import org.assertj.core.api.Assertions.assertThat
 import org.assertj.core.api.Assertions.assertThatIllegalStateException
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.EnumSource
 import org.springframework.transaction.annotation.Transactional
 
 /** Without a lock, a transactional flow runs exactly as far ahead of its collector as without the starter. */
+@Tag("slow")
+@Tag("versions")
 internal class UnlockedTransactionTest {
     enum class Operator(val apply: Flow<Int>.() -> Flow<Int>) {
         NONE({ this }),
