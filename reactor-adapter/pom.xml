@@ -16,7 +16,7 @@
     <!-- BlockHound rewrites JDK methods; without this flag the forked JVM dies at start on JDK 13 and later. -->
     <redislock.argLine>-XX:+AllowRedefinitionToAddDeleteMethods -XX:+EnableDynamicAgentLoading</redislock.argLine>
     <!-- Most of these tests wait most of the time. Each JVM has a Redis of its own. -->
-    <forkCount>5</forkCount>
+    <forkCount>4</forkCount>
     <!-- Lets the longest, SimulationTest, begin early. -->
     <surefire.runOrder>reversealphabetical</surefire.runOrder>
     <!-- Kotlin 1.9, which Spring Boot 3.5 brings, reads the metadata of one later version at most. -->
@@ -274,6 +274,18 @@
   </build>
 
   <profiles>
+    <profile>
+      <!-- The slow tests wait for so long that a further JVM is worth its warm-up. -->
+      <id>slow-tests</id>
+      <activation>
+        <property>
+          <name>redislock.excludedTests</name>
+        </property>
+      </activation>
+      <properties>
+        <forkCount>5</forkCount>
+      </properties>
+    </profile>
     <profile>
       <!-- The reference of the Kotlin API, as the folder "kotlin" of the Javadoc jar. -->
       <id>release</id>

@@ -14,7 +14,7 @@
 
   <properties>
     <!-- The longest example waits for this module. -->
-    <forkCount>3</forkCount>
+    <forkCount>2</forkCount>
     <!-- Compiled and tested on the oldest supported one. The profile "spring-boot" runs the tests on others. -->
     <redislock.boot>3.5.16</redislock.boot>
     <!-- Where the health classes are since Boot 4: compiled against, and left out when the tests run on Boot 3. -->
@@ -315,6 +315,18 @@
   </build>
 
   <profiles>
+    <profile>
+      <!-- The slow tests wait for so long that a further JVM is worth its warm-up. -->
+      <id>slow-tests</id>
+      <activation>
+        <property>
+          <name>redislock.excludedTests</name>
+        </property>
+      </activation>
+      <properties>
+        <forkCount>3</forkCount>
+      </properties>
+    </profile>
     <profile>
       <!-- The other half is in the parent. -->
       <id>spring-boot</id>
