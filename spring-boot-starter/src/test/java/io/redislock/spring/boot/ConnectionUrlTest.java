@@ -29,6 +29,7 @@ import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
+import org.springframework.boot.test.util.TestPropertyValues;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.core.env.SystemEnvironmentPropertySource;
@@ -168,7 +169,9 @@ class ConnectionUrlTest {
         String url = URL + RedisServer.shared().uri();
         runner.withPropertyValues(url).run(parent -> {
             runner.withParent(parent).run(child -> assertThat(log).doesNotContain("is unused"));
-            runner.withParent(parent).withPropertyValues(url + "/1")
+            // withPropertyValues would change the parent's property source too.
+            runner.withParent(parent).withInitializer(child -> TestPropertyValues.of(url + "/1")
+                    .applyTo(child.getEnvironment(), TestPropertyValues.Type.MAP, "child"))
                     .run(child -> assertThat(log).containsOnlyOnce("is unused"));
         });
     }
