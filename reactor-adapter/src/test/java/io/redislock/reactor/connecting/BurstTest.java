@@ -77,6 +77,8 @@ class BurstTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void resultsLeaveTheEventLoopAndCountAsPendingUntilTheyGetAThread() {
         options.requestQueueSize(Integer.MAX_VALUE);
         ReactiveRedisLocks locks = deployment.locks(distant().maxPending(10));

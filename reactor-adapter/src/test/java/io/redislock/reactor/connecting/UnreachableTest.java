@@ -53,6 +53,8 @@ class UnreachableTest {
     private final String key = FIXTURE.freshKey();
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void everythingOnAServerThatIsDownEndsInTimeWithAKnownOutcomeAndIsNeverSent() {
         RedisClient client = client(ClientOptions.create());
         ReactiveRedisLocks locks = FIXTURE.locks(client, builder -> builder.defaults(LocksFixture.IMPATIENT));
@@ -99,6 +101,8 @@ class UnreachableTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void everythingOnAServerThatDoesNotAnswerEndsInTimeWithAnUnknownOutcomeAndWhatRunsLateIsReleased() {
         runLateAndAreReleased(ClientOptions.create(), LocksFixture.IMPATIENT,
                 failure -> assertThat(failure).hasMessageContaining("within 1000 ms"));
@@ -168,6 +172,8 @@ class UnreachableTest {
 
     /** At once: the options of these calls would have them wait for longer than the test does. */
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void clientThatRejectsCommandsWhileDisconnectedFailsAtOnceAndWorksAgainLater() {
         RedisClient client = client(ClientOptions.builder()
                 .disconnectedBehavior(DisconnectedBehavior.REJECT_COMMANDS).build());
@@ -189,6 +195,8 @@ class UnreachableTest {
 
     /** The options of these calls would have them wait for longer than the test does. */
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void clientThatDropsCommandsWhenDisconnectedEndsThemWhenItIsConnectedAgain() {
         FaultProxy proxy = FIXTURE.proxy();
         RedisClient client = FIXTURE.client(proxy.uri(), ClientOptions.builder().replayFilter(command -> true).build());
@@ -206,6 +214,8 @@ class UnreachableTest {
 
     /** An acquisition is a command that writes and one that reads: the second alone finds no busy lock. */
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void lockIsAcquiredAlthoughTheClientHasDroppedItsWrite() {
         FaultProxy proxy = FIXTURE.proxy();
         AtomicInteger drops = new AtomicInteger();

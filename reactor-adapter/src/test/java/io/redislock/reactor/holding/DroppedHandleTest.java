@@ -33,6 +33,8 @@ import static org.assertj.core.api.Assertions.assertThat;
  * A renewed lock whose handle cannot be reached any more is released; one that is in use, or will be released, is not.
  * In virtual time on a store in memory, so that no lease is lost while garbage is collected.
  */
+@Tag("slow")
+@Tag("versions")
 class DroppedHandleTest {
 
     private static final LockOptions RENEWED = LockOptions.defaults().autoRenew(Duration.ofHours(1));
@@ -83,8 +85,6 @@ class DroppedHandleTest {
     }
 
     @Test
-    @Tag("slow")
-    @Tag("versions")
     void handleThatAZipWithAnEmptyPartnerDropsIsReleasedAndLogged() {
         Sinks.Empty<Void> partner = Sinks.empty();
         Mono.zip(locks.acquire("key", RENEWED), partner.asMono()).subscribe();
@@ -109,8 +109,6 @@ class DroppedHandleTest {
     }
 
     @Test
-    @Tag("slow")
-    @Tag("versions")
     void whatAHandleReturnsKeepsIt() {
         Mono<Boolean> release = locks.acquire("key", RENEWED).map(RedisLock::release).block();
         Mono<Boolean> extension = locks.acquire("second", RENEWED).map(lock -> lock.extend(PERIOD)).block();
@@ -138,8 +136,6 @@ class DroppedHandleTest {
     }
 
     @Test
-    @Tag("slow")
-    @Tag("versions")
     void lockInUseThatOnlyItsDisposableReachesIsNotDropped() {
         Map<String, Publisher<?>> uses = uses(Mono.never());
         List<Disposable> working = uses.values().stream().map(use -> Flux.from(use).subscribe()).toList();

@@ -18,6 +18,7 @@ import io.redislock.testsupport.EmbeddedRedis;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Flux;
@@ -27,6 +28,8 @@ import static io.redislock.reactor.support.Deployment.assertLockWorks;
 import static org.assertj.core.api.Assertions.assertThat;
 
 /** The two losses that Redis does not push to a holder are noticed by its next extension. */
+@Tag("slow")
+@Tag("versions")
 class UnreportedLossTest {
 
     @RegisterExtension

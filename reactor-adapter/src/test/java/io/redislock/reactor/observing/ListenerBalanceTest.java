@@ -17,6 +17,7 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.reactivestreams.Publisher;
@@ -29,6 +30,8 @@ import static org.assertj.core.api.Assertions.assertThat;
  * What listeners count on, whenever a call is cancelled and however a lock ends: one outcome for each acquisition, one
  * end for each lock that was acquired, and one end for each wait. Every round has a key of its own.
  */
+@Tag("slow")
+@Tag("versions")
 class ListenerBalanceTest {
 
     private static final int ROUNDS = Rounds.of(10_000);

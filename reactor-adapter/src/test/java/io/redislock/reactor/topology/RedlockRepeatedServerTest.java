@@ -9,6 +9,7 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import java.util.List;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Mono;
@@ -16,6 +17,8 @@ import reactor.core.publisher.Mono;
 import static org.assertj.core.api.Assertions.assertThat;
 
 /** A Redlock whose clients do not all lead to different servers. */
+@Tag("slow")
+@Tag("versions")
 class RedlockRepeatedServerTest {
 
     private static final String WARNING = "more than one client";

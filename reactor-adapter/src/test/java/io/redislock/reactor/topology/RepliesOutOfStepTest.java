@@ -65,6 +65,8 @@ class RepliesOutOfStepTest {
     private ReactiveRedisLocks locks;
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void busyKeyIsNotAcquiredOnOneServer() {
         connectToOneServer();
 
@@ -72,6 +74,8 @@ class RepliesOutOfStepTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void busyKeyIsNotAcquiredWithRedlock() {
         startProxiedServer();
         EmbeddedRedis second = deployment.closeAfterTest(EmbeddedRedis.start());
@@ -110,6 +114,8 @@ class RepliesOutOfStepTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void missingReplyFailsOneCallAndLeavesNoKey() {
         connectToOneServer();
         usePlainCommands();
@@ -124,6 +130,8 @@ class RepliesOutOfStepTest {
     }
 
     @ParameterizedTest
+    @Tag("slow")
+    @Tag("versions")
     @ValueSource(strings = {NIL, "+OK", ":-5"})
     void scriptWithAnImpossibleReplyLeavesTheLockHeld(String surplus) {
         connectToOneServer();
@@ -138,6 +146,8 @@ class RepliesOutOfStepTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void commandsBehindTheFirstWrongReplyAreSentAgain() {
         connectToOneServer();
         List<String> keys = IntStream.range(0, 8).mapToObj(index -> "key:" + index).toList();
@@ -155,6 +165,8 @@ class RepliesOutOfStepTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void serverThatAlwaysAnswersWronglyCostsOneConnectionPerCallAndOneWarning() {
         connectToOneServer();
         proxy.answerWith(command -> command.equals("GET " + TRIGGER) ? ":1" : null);
@@ -173,6 +185,8 @@ class RepliesOutOfStepTest {
 
     /** Lettuce then fails the oldest command without consuming its reply, as it does when memory runs out. */
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void errorWhileReadingCannotShiftTheNextReply() {
         startProxiedServer();
         RedisClient client = deployment.closeAfterTest(RedisClient.create(proxy.uri()));

@@ -103,6 +103,8 @@ class TrackingOverflowTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void holdersAreToldALossAllTheSame() {
         List<RedisLock> held = holdAll();
         pass(Duration.ofMillis(500));

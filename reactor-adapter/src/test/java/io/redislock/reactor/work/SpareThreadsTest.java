@@ -64,6 +64,8 @@ class SpareThreadsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void holderOfTheKeyThatEveryThreadWaitsForRuns() {
         String ledger = REDIS.freshKey();
         RedisLock first = locks.acquireOrFail(ledger).block(PATIENCE);
@@ -83,6 +85,8 @@ class SpareThreadsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void functionDoesNotWaitBehindItsOwnCaller() {
         CyclicBarrier all = new CyclicBarrier(POOL_SIZE);
         AtomicInteger calls = new AtomicInteger();
@@ -100,6 +104,8 @@ class SpareThreadsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void spareThreadIsANamedDaemonThatMayBlockAndEndsWithItsWork() {
         occupy();
 
@@ -113,6 +119,8 @@ class SpareThreadsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void fullSchedulerFailsNoCall() {
         occupy();
         IntStream.range(0, POOL_SIZE * QUEUE_CAPACITY).forEach(i -> elastic.schedule(gate::join));
@@ -121,6 +129,8 @@ class SpareThreadsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void disposedSchedulerFailsNoCall() {
         Schedulers.boundedElastic();
         elastic.dispose();
@@ -129,6 +139,8 @@ class SpareThreadsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void functionKeepsItsThreadLocalsAndCanJoinItsLock() {
         ThreadLocal<String> user = new ThreadLocal<>();
         String key = REDIS.freshKey();
@@ -147,6 +159,8 @@ class SpareThreadsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void cancelInterruptsAFunctionOnASpareThread() {
         occupy();
         String key = REDIS.freshKey();

@@ -36,6 +36,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assumptions.assumeThat;
 
 /** Whatever the application is connected to Redis by, the locks are connected by the same. */
+@Tag("slow")
+@Tag("versions")
 class ConnectionKindsTest {
 
     private final String key = "kinds:" + UUID.randomUUID();
@@ -115,8 +117,6 @@ class ConnectionKindsTest {
     }
 
     @Test
-    @Tag("slow")
-    @Tag("versions")
     void masterAndReplicasOfAConnectionFactory() {
         try (ReplicatedRedis redis = ReplicatedRedis.start(1)) {
             RedisStaticMasterReplicaConfiguration nodes = new RedisStaticMasterReplicaConfiguration(

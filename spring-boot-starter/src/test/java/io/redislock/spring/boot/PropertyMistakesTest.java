@@ -40,6 +40,8 @@ import org.springframework.util.ClassUtils;
 
 /** A mistake in a property stops the application or is logged; it is never silent. */
 @ExtendWith(OutputCaptureExtension.class)
+@Tag("slow")
+@Tag("versions")
 class PropertyMistakesTest {
 
     private final ApplicationContextRunner runner = Contexts.on(RedisServer.shared())
@@ -116,8 +118,6 @@ class PropertyMistakesTest {
 
     @ParameterizedTest(name = "{index}: {1}")
     @MethodSource("strayText")
-    @Tag("slow")
-    @Tag("versions")
     void strayTextInThePrefixIsKeptAndLogged(String prefix, String cause, CapturedOutput output) {
         withVariables(Map.of("REDISLOCK_KEY_PREFIX", prefix)).run(context -> {
             assertThat(context.getBean(RedisLockProperties.class).keyPrefix()).isEqualTo(prefix);
@@ -175,8 +175,6 @@ class PropertyMistakesTest {
         "management.redislock.health.enabled, management.health.redislock.enabled",
         "management.health.redislocks.enabled, management.health.redislock.enabled",
         "management.endpoint.redislock.access, management.endpoint.redislocks"})
-    @Tag("slow")
-    @Tag("versions")
     void propertyUnderAnotherOfBootsPrefixesIsLogged(String name, String remedy, CapturedOutput output) {
         runner.withPropertyValues(name + "=secret").run(context ->
                 assertThat(output.getAll().lines().filter(line -> line.contains('"' + name + '"')))
@@ -199,8 +197,6 @@ class PropertyMistakesTest {
     @ParameterizedTest
     @CsvSource({"key-prefix, büro:", "key-prefix, à:", "key-prefix, 锁:", "key-prefix, 🔒:", "instance-name, büro",
         "name, büro"})
-    @Tag("slow")
-    @Tag("versions")
     void utf8InAPropertiesFileIsKeptAndLogged(String name, String text, CapturedOutput output) throws IOException {
         PropertySource<?> file = new PropertiesPropertySourceLoader()
                 .load("file", new ByteArrayResource(("redislock." + name + "=" + text).getBytes(UTF_8))).get(0);
@@ -241,8 +237,6 @@ class PropertyMistakesTest {
     @ParameterizedTest
     @ValueSource(strings = {"=[a, b]", "=[a b]", "=[a]", "={a,b}", "=a b", "=a;b", "=a|b", "=a # comment", "=${UNSET}",
         "=$UNSET", "[0]=a, b", "[0]=a,b", "=bÃ¼cher"})
-    @Tag("slow")
-    @Tag("versions")
     void cacheNamesInAnotherSyntaxAreLogged(String assignment, CapturedOutput output) {
         runner.withPropertyValues("redislock.single-flight-caches" + assignment)
                 .run(context -> assertThat(output.getAll()).contains("selects only a cache of exactly that name"));

@@ -4,12 +4,14 @@ import io.lettuce.core.cluster.RedisClusterClient;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisCluster;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
 /** Locks on a Redis Cluster, as the documentation shows them. */
+@Tag("slow")
 class ClusterUseTest {
 
     @Test

@@ -22,9 +22,11 @@ import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Runs the documented steps that turn on the append-only file, on a primary and a replica that already have data. */
+@Tag("slow")
 class DocumentedPersistenceTest {
 
     private static final int KEYS = 1000;

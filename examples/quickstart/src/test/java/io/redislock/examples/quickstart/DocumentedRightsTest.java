@@ -15,9 +15,11 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.Documentation;
 import io.redislock.testsupport.EmbeddedRedis;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** The documented rights of a Redis user are enough: the first for locks, and with the second also for fencing. */
+@Tag("slow")
 class DocumentedRightsTest {
 
     private static final String COMMAND = "ACL SETUSER locks ";

@@ -12,9 +12,12 @@ import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import reactor.core.publisher.Mono;
 
 /** The contract over three servers. */
+@Tag("slow")
+@Tag("versions")
 class QuorumOfServersTest extends LockStoreContract {
 
     private static final List<RedisServer> SERVERS = new ArrayList<>();

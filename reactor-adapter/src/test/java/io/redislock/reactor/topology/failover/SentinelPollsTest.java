@@ -58,6 +58,8 @@ class SentinelPollsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void pollsUseTheSentinelsPasswordAndTheClientsNameButNoDatabase() {
         EmbeddedRedis sentinel = deployment.closeAfterTest(EmbeddedRedis.start("requirepass watch",
                 "sentinel monitor main " + primary.host() + " " + primary.port() + " 2"));
@@ -72,6 +74,8 @@ class SentinelPollsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void closingWaitsForTheConnectionsSoThatTheClientDoesNotCloseThemAgain() {
         FaultProxy sentinel = counted(sentinel(primary, 1));
         CompletableFuture<Void> socketMayClose = new CompletableFuture<>();

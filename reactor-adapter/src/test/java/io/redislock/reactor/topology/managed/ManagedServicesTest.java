@@ -37,6 +37,8 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /** Imitations of what managed services and proxies restrict, according to their documentation. */
+@Tag("slow")
+@Tag("versions")
 class ManagedServicesTest {
 
     @Nested
@@ -54,8 +56,6 @@ class ManagedServicesTest {
     }
 
     @Nested
-    @Tag("slow")
-    @Tag("versions")
     class WithoutTrackingAndPubSub extends ManagedServiceContract {
 
         @Override
@@ -70,8 +70,6 @@ class ManagedServicesTest {
     }
 
     @Nested
-    @Tag("slow")
-    @Tag("versions")
     class Resp2 extends ManagedServiceContract {
 
         @Override
@@ -89,8 +87,6 @@ class ManagedServicesTest {
     }
 
     @Nested
-    @Tag("slow")
-    @Tag("versions")
     class OneReplica extends ManagedServiceContract {
 
         @Override

@@ -49,6 +49,8 @@ class SingleReplicaTest {
                     .listener(new MicrometerLockListener(meters)));
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void replicaCountsWhileItIsConnected() {
         RedisLock held = get(locks.acquireOrFail("held", CONNECTED));
         replica.pause();
@@ -75,6 +77,8 @@ class SingleReplicaTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void promotedReplicaKeepsTheLeasesAndGrantsNewOnes() {
         List<RedisLock> held = get(Flux.range(0, 20).flatMap(i -> locks.acquire("key" + i, CONNECTED)).collectList());
 
@@ -117,6 +121,8 @@ class SingleReplicaTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void deniedCommandFailsTheCallEvenWithoutAReplica() {
         replica.kill();
         for (String command : List.of("wait", "info")) {
@@ -131,6 +137,8 @@ class SingleReplicaTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void addressOfAReplicaDoesNotStopTheStart() {
         ReactiveRedisLocks early = deployment.locks(RedisURI.create(replica.uri()));
 

@@ -64,6 +64,8 @@ class OwnEventLoopsTest {
 
     /** Spring opens a connection at its first use, and blocks for it. One of the three gets each event loop. */
     @ParameterizedTest
+    @Tag("slow")
+    @Tag("versions")
     @EnumSource
     void workMayBlockOnTheConnectionsOfTheApplication(Topology topology) {
         LettuceConnectionFactory factory = factory(start(topology));
@@ -122,6 +124,8 @@ class OwnEventLoopsTest {
 
     /** Such a factory ends its executors with its client, and does not wait for the client of the locks. */
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void aFactoryWithItsOwnThreadsLeavesNoBusyLoopBehind() {
         LettuceConnectionFactory factory = new LettuceConnectionFactory(start(Topology.STANDALONE),
                 LettuceClientConfiguration.defaultConfiguration());
@@ -163,6 +167,8 @@ class OwnEventLoopsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void theTemplateStillReconnectsAfterTheLocksHaveClosed() {
         EmbeddedRedis redis = closedAfterwards(EmbeddedRedis.start());
         LettuceConnectionFactory factory = factory(new RedisStandaloneConfiguration(redis.host(), redis.port()));
@@ -181,6 +187,8 @@ class OwnEventLoopsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void commandListenersOfTheClientSeeTheLocks() {
         LettuceConnectionFactory factory = factory(start(Topology.STANDALONE));
         AtomicInteger seen = new AtomicInteger();

@@ -16,6 +16,7 @@ import io.redislock.spring.boot.advice.NeighborBeans;
 import io.redislock.test.InMemoryLocks;
 import io.redislock.testsupport.Await;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.beans.factory.annotation.Autowired;
@@ -33,6 +34,8 @@ import reactor.core.publisher.Mono;
 
 /** Jobs that ask every second while Redis is down. The test triggers them as the scheduler would. */
 @ExtendWith(OutputCaptureExtension.class)
+@Tag("slow")
+@Tag("versions")
 class MissedRunsTest {
 
     private static final String REPORT = "Unexpected error occurred in scheduled";

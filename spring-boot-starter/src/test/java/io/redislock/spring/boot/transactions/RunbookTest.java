@@ -69,6 +69,8 @@ class RunbookTest extends TransactionFixture {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void revokedTransactionIsReleasedAfterItsRollback() {
         runner().withPropertyValues("redislock.expiry=10m").run(context -> {
             ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);
@@ -109,6 +111,8 @@ class RunbookTest extends TransactionFixture {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void answerCountsTheMinimumHold() {
         try (ConfigurableApplicationContext holder = instance("redislock.revoke-endpoint=true")) {
             ReactiveRedisLocks locks = holder.getBean(ReactiveRedisLocks.class);

@@ -49,6 +49,8 @@ internal class NeighborMatrixTest {
     fun besideEachPair() = verify(application(), Neighbor.combinations())
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun withTheTransactionDeclaredFirst() = verify(application(transactionFirst = true), pairs(Neighbor.TRANSACTION))
 
     @Test

@@ -57,6 +57,8 @@ internal class LockedCoroutineWorkTest {
     private val redis get() = application.getBean(StringRedisTemplate::class.java)
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun fatalErrorReachesTheCaller() =
         inEachForm { bean, form ->
             val outcome = runCatching { bean.call(form) { throw ExceptionInInitializerError() } }
@@ -66,6 +68,8 @@ internal class LockedCoroutineWorkTest {
         }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun workHasTheCallersContextItsLockAndItsTransaction() =
         inEachForm { bean, form ->
             val result =
@@ -87,6 +91,8 @@ internal class LockedCoroutineWorkTest {
         }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun errorIsThrownAfterTheRelease() =
         inEachForm { bean, form ->
             val outcome = runCatching { bean.call(form) { error("own") } }
@@ -96,6 +102,8 @@ internal class LockedCoroutineWorkTest {
         }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun cancelReleasesAfterFinally() =
         inEachForm { bean, form ->
             val work = SlowCleanUp()
@@ -112,6 +120,8 @@ internal class LockedCoroutineWorkTest {
         }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun lossIsThrownAfterFinally() =
         inEachForm { bean, form ->
             val work = SlowCleanUp()
@@ -126,6 +136,8 @@ internal class LockedCoroutineWorkTest {
         }
 
     @ParameterizedTest
+    @Tag("slow")
+    @Tag("versions")
     @EnumSource
     fun closeReleasesAfterFinally(form: Form) =
         inApplication(ownApplication = true) {
@@ -141,6 +153,8 @@ internal class LockedCoroutineWorkTest {
         }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun nullIsNeverTakenForTheEnd() =
         inEachForm { bean, form ->
             val elements = flowOf(1, null, 3)
@@ -154,6 +168,8 @@ internal class LockedCoroutineWorkTest {
         }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun flowIsNotReadAheadButCanFinishOnCancel() =
         inApplication {
             var produced = 0
@@ -167,6 +183,8 @@ internal class LockedCoroutineWorkTest {
         }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun adviceThatIsAddedLastStillRuns() =
         inEachForm(ownApplication = true) { bean, form ->
             val calls = AtomicInteger()
@@ -199,6 +217,8 @@ internal class LockedCoroutineWorkTest {
         }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun reentrantFunctionJoinsTheLeaseOfItsCaller() =
         inEachForm { bean, form ->
             bean.call(form) {
@@ -214,6 +234,8 @@ internal class LockedCoroutineWorkTest {
         }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun skippedFunctionReturnsNothing() =
         inApplication {
             redis.opsForValue().set(key, "other", Duration.ofMinutes(1))
@@ -223,6 +245,8 @@ internal class LockedCoroutineWorkTest {
         }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     fun skippingNeedsANullableResult() {
         Contexts.on(RedisServer.shared()).withBean(NeverNull::class.java).run { context ->
             assertThat(context.startupFailure).hasMessageContainingAll("NeverNull.count", "Return a nullable type")

@@ -44,6 +44,8 @@ class ClusterConnectionsTest {
 
     /** The client has not heard of a failover yet. */
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void masterThatWasReplacedBeforeConnectingIsLeft() {
         try (FaultProxy gone = FaultProxy.to(CLUSTER.nodes().get(0))) {
             gone.refuse(true);
@@ -57,6 +59,8 @@ class ClusterConnectionsTest {
 
     /** The answer was read together with another, whose subscriber closes the connections. */
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void moveThatIsReadAfterClosingLeadsToNoFurtherConnection() {
         connect();
         StoreCommand<String> moved = answered();
@@ -70,6 +74,8 @@ class ClusterConnectionsTest {
     }
 
     @Test
+    @Tag("slow")
+    @Tag("versions")
     void burstOfRedirectsSharesItsPassesOverTheLocks() {
         connect();
         Queue<Predicate<String>> passes = new ConcurrentLinkedQueue<>();

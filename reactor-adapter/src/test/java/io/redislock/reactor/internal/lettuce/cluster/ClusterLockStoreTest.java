@@ -10,7 +10,10 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisCluster;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 
+@Tag("slow")
+@Tag("versions")
 class ClusterLockStoreTest extends LockStoreContract {
 
     private static RedisCluster cluster;
