@@ -9,7 +9,7 @@ import org.springframework.beans.factory.annotation.Qualifier;
 
 /**
  * Marks the {@code LettuceConnectionFactory} bean that the starter's locks use in place of the application's main
- * connection factory. Use it to keep the locks off a Redis that evicts keys, such as the Redis of a cache.
+ * connection factory. Use it instead of {@code redislock.connection.url} for SSL bundles or Lettuce's own settings.
  *
  * <pre>
  * &#64;Bean(defaultCandidate = false) // without this, the cache moves here too
@@ -18,7 +18,8 @@ import org.springframework.beans.factory.annotation.Qualifier;
  * </pre>
  *
  * <p>The {@code redislock.*} properties apply as usual, but {@code spring.data.redis.*} does not configure this
- * factory. Startup fails if several beans are marked, or if the marked bean is not a {@code LettuceConnectionFactory}.
+ * factory. Startup fails if several beans are marked, if the marked bean is not a {@code LettuceConnectionFactory},
+ * or if that URL is set too.
  *
  * <p><b>Moving the locks is not safe in a rolling deploy:</b> instances on different servers do not exclude each other.
  */
