@@ -14,6 +14,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.spring.boot.internal.LocksNotStartedFailureAnalyzer;
 import io.redislock.testsupport.Await;
+import io.redislock.testsupport.Certificate;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.RedisCluster;
 import io.redislock.testsupport.RedisServer;

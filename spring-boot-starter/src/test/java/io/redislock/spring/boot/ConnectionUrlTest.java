@@ -8,6 +8,7 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.spring.boot.support.FlushedLog;
 import io.redislock.test.InMemoryLocks;
 import io.redislock.testsupport.Await;
+import io.redislock.testsupport.Certificate;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.FreePort;
 import io.redislock.testsupport.RedisCluster;

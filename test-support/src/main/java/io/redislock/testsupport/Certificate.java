@@ -1,14 +1,13 @@
-package io.redislock.spring.boot;
+package io.redislock.testsupport;
 
 import java.io.IOException;
 import java.io.InputStream;
+import java.nio.charset.Charset;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.security.KeyStore;
 import java.util.Base64;
-
-import static org.assertj.core.api.Assertions.assertThat;
 
 /**
  * A certificate for 127.0.0.1 that vouches for itself, made by the JDK's keytool.
@@ -20,14 +19,17 @@ public record Certificate(Path pem, Path key) {
 
     private static final String PASSWORD = "changeit";
 
-    public static Certificate selfSigned(Path folder) throws IOException, InterruptedException, GeneralSecurityException {
+    public static Certificate selfSigned(Path folder)
+            throws IOException, InterruptedException, GeneralSecurityException {
         Path store = folder.resolve("store.p12");
         Process keytool = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "keytool").toString(),
                 "-genkeypair", "-alias", "redis", "-keyalg", "EC", "-dname", "CN=redis", "-ext", "SAN=ip:127.0.0.1",
                 "-storetype", "PKCS12", "-keystore", store.toString(), "-storepass", PASSWORD)
                 .redirectErrorStream(true).start();
-        String said = new String(keytool.getInputStream().readAllBytes());
-        assertThat(keytool.waitFor()).as(said).isZero();
+        String said = new String(keytool.getInputStream().readAllBytes(), Charset.defaultCharset());
+        if (keytool.waitFor() != 0) {
+            throw new IOException("keytool has failed: " + said);
+        }
 
         KeyStore keys = KeyStore.getInstance("PKCS12");
         try (InputStream in = Files.newInputStream(store)) {
