@@ -104,6 +104,10 @@ public final class Outbox implements CommandOutbox {
         Channel channel = channel();
         if (channel != null) {
             ReadErrorReporter.installOn(channel, this::markOutOfStep);
+            // A bounded queue would go on counting an answered command until the rest of its buffer is written.
+            if (requestQueue == null) {
+                SharedBufferCommandEncoder.installOn(channel, this::markOutOfStep);
+            }
         }
     }
 
