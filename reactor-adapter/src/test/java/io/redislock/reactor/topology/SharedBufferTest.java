@@ -196,7 +196,7 @@ class SharedBufferTest {
 
     /** Sends small commands, a large one, and more small ones, in one flush. */
     private Flush flush() {
-        redis.psetex("large", PATIENT.expiry().toMillis(), LARGE);
+        redis.set("large", LARGE);
         Channel present = channel;
         ChannelOutboundHandlerAdapter noFlush = new ChannelOutboundHandlerAdapter() {
             @Override
