@@ -4,7 +4,12 @@ import io.redislock.reactor.RedisLock;
 import java.lang.reflect.Proxy;
 import org.jetbrains.lincheck.Lincheck;
 
-/** Runs a scenario under Lincheck, which switches its threads at shared accesses, in the same ways in every run. */
+/**
+ * Runs a scenario under Lincheck, which switches its threads at shared accesses, in the same ways in every run.
+ *
+ * <p>A scenario must not use the library's shared threads, and so must not log. Lincheck only simulates monitors, which
+ * then do not exclude a thread that began outside the scenario.
+ */
 public final class Interleavings {
 
     private static final int INVOCATIONS = Boolean.getBoolean("redislock.thorough") ? 2_000 : 300;

@@ -9,12 +9,18 @@ import io.redislock.reactor.internal.work.LockProtectingWork;
 import io.redislock.reactor.internal.work.SingleLockGuard;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.reactor.support.Interleavings;
+import java.lang.reflect.Field;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
@@ -45,6 +51,29 @@ class ReentrantHoldersLincheckTest {
             return Mono.never();
         }
     };
+
+    private static int usualLogLevel;
+
+    /** A drain that has to wait says so at INFO, through the logging thread. See {@link Interleavings}. */
+    @BeforeAll
+    static void silenceTheDrain() throws ReflectiveOperationException {
+        usualLogLevel = swapLogLevel(Level.WARN.toInt());
+    }
+
+    @AfterAll
+    static void restoreLogLevel() throws ReflectiveOperationException {
+        swapLogLevel(usualLogLevel);
+    }
+
+    /** SLF4J's simple logger has no method that changes its level. */
+    private static int swapLogLevel(int level) throws ReflectiveOperationException {
+        Logger logger = LoggerFactory.getLogger("io.redislock.reactor.ReactiveRedisLocks");
+        Field field = logger.getClass().getDeclaredField("currentLogLevel");
+        field.setAccessible(true);
+        int previous = field.getInt(logger);
+        field.setInt(logger, level);
+        return previous;
+    }
 
     @Test
     void onlyTheLastHolderReleasesTheKey() {
