@@ -316,8 +316,9 @@ public final class LockOptions {
 
     /**
      * Lets a call from inside work that holds the key join that lease, without a command. The work is recognized by
-     * its Reactor or coroutine context, or by the thread of {@code withLockCallable}. The key is released after the
-     * last of the calls. Parallel branches of the work all join, so they do not exclude each other.
+     * its Reactor or coroutine context, or by the thread of {@code withLockCallable} or {@code BlockingLocks}. The key
+     * is released after the last of the calls. Parallel branches of the work all join, so they do not exclude each
+     * other.
      *
      * <p>The lease must be at least as strong as this call asks for (kind, fencing, replicas), or the call fails at
      * once with an {@link IllegalStateException}. Without this option a nested call waits like any other.

@@ -415,6 +415,9 @@ public interface ReactiveRedisLocks {
      * threads must not block. If {@code boundedElastic()} rejects the work or has not started it after 50 ms, a spare
      * thread runs it instead. Calls that the work makes also use spare threads, so they cannot queue behind it.
      *
+     * <p>This method is for pipelines. A caller that would block on the result should use {@link BlockingLocks}, which
+     * keeps the work on the caller's thread, with its transaction and other thread-locals.
+     *
      * <p>A process has up to 256 spare threads for top-level work. Each level of nesting has as many, or one for each
      * running top-level call if that is more. Beyond that, work waits in order with its lock held, and a long wait is
      * logged. Spare threads are virtual only if the scheduler that they stand in for uses virtual threads.

@@ -32,7 +32,7 @@ final class BlockingWorkRunner<T> {
     private final int nestingLevel;
     private final Disposable.Composite queuedTasks = Disposables.composite();
     @GuardedBy("this")
-    private @Nullable Thread runningThread;
+    private @Nullable FunctionInterrupter interrupter;
     private volatile boolean cancelled;
 
     BlockingWorkRunner(RedisLock lock, LockCallable<? extends T> function, MonoSink<T> sink) {
@@ -106,12 +106,12 @@ final class BlockingWorkRunner<T> {
     }
 
     private synchronized boolean tryRegisterThread() {
-        runningThread = Thread.currentThread();
+        interrupter = FunctionInterrupter.begin();
         return !cancelled;
     }
 
     private synchronized boolean unregisterThread() {
-        runningThread = null;
+        Objects.requireNonNull(interrupter, "registered").end();
         if (cancelled) {
             // Clear the interrupt, which was meant for the function and not for the release or the thread's next task.
             Thread.interrupted();
@@ -122,8 +122,8 @@ final class BlockingWorkRunner<T> {
     private void cancel() {
         synchronized (this) {
             cancelled = true;
-            if (runningThread != null) {
-                runningThread.interrupt();
+            if (interrupter != null) {
+                interrupter.interrupt();
             }
         }
         queuedTasks.dispose();

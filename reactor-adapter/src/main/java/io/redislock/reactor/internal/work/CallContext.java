@@ -21,6 +21,7 @@ import reactor.util.context.ContextView;
  *     be handed off.
  * <li>{@link BlockingWorkThreadMarker} is set by {@link ThreadLocalRestoringSubscriber} for a call from a blocking
  *     function, so that the result is not queued behind that function.
+ * <li>{@code CallingThread} is set by {@link CallingThreadWork}, whose results bypass the configured scheduler.
  * <li>{@code CallerTracingContext} is set by {@link ThreadLocalRestoringSubscriber} under a tracing agent.
  * <li>{@code SingleFlight.LocksDecoratorHooks} is set by {@code ObservedLocks} and the starter, with their callbacks
  *     for one {@code singleFlight} call.

@@ -1,5 +1,7 @@
 package io.redislock.reactor.internal.work;
 
+import io.redislock.reactor.internal.thread.CallingThread;
+import io.redislock.reactor.internal.thread.LibraryThreads;
 import io.redislock.reactor.internal.tracing.CallerTracingContext;
 import java.util.function.BiConsumer;
 import java.util.function.Function;
@@ -10,6 +12,7 @@ import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
 import reactor.core.scheduler.Scheduler;
+import reactor.core.scheduler.Schedulers;
 import reactor.util.context.Context;
 
 /**
@@ -25,6 +28,9 @@ import reactor.util.context.Context;
  * drop an acquired lock.
  */
 public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T>, Subscription {
+
+    /** Replaces the configured scheduler, all of whose threads may be waiting in {@code BlockingLocks}. */
+    private static final Scheduler FOR_CALLING_THREADS = Schedulers.fromExecutor(LibraryThreads::runInPlaceOfEventLoop);
 
     private final CoreSubscriber<? super T> actual;
     private final @Nullable BlockingWorkThreadMarker blockingCaller = BlockingWorkThreadMarker.current();
@@ -82,6 +88,9 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
     }
 
     private Scheduler chooseDeliveryScheduler(Scheduler configured, @Nullable String key) {
+        if (CallingThread.awaits(context)) {
+            return FOR_CALLING_THREADS;
+        }
         Scheduler unblocked = BlockingWorkThreadMarker.chooseDeadlockFreeScheduler(configured,
                 BlockingWorkThreadMarker.chooseNestingLevel(context), context);
         WorkScope work = CallContext.of(context).acquiringScope();

@@ -1,0 +1,174 @@
+package io.redislock.reactor.internal.work;
+
+import io.redislock.LockOptions;
+import io.redislock.internal.lease.WorkErrorMarker;
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.thread.CallingThread;
+import io.redislock.reactor.internal.thread.EventLoopBudget;
+import java.util.Objects;
+import java.util.concurrent.Semaphore;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Scheduler;
+import reactor.core.scheduler.Schedulers;
+import reactor.util.context.Context;
+
+/**
+ * One call of {@code BlockingLocks}. Its thread waits for the lock, calls the function, and waits for the release.
+ *
+ * <p>The function is not part of any pipeline, so a decorator can neither move it to another thread nor repeat it.
+ * The waits use semaphores, because a thread of a {@code ForkJoinPool} that waits for a {@code CompletableFuture} runs
+ * other tasks meanwhile.
+ */
+public final class CallingThreadWork<T extends @Nullable Object> {
+
+    /** The application's function, or an adapter around it. */
+    @FunctionalInterface
+    public interface Function<T extends @Nullable Object> {
+
+        T call(RedisLock lock) throws Throwable;
+    }
+
+    private record Result<T extends @Nullable Object>(T value) {
+    }
+
+    private final Function<T> function;
+    private final Object original;
+    private final Context context = captureContext();
+    private final WorkScope scope = new WorkScope(context);
+    private final Semaphore releasedOrLost = new Semaphore(0);
+    private volatile boolean succeeded;
+    /** A loss, or an error of a decorated lock. */
+    private volatile @Nullable Throwable lockFailure;
+    private @Nullable Result<T> result;
+    private @Nullable Throwable failure;
+
+    private CallingThreadWork(Function<T> function, Object original) {
+        this.function = function;
+        this.original = original;
+    }
+
+    /**
+     * Throws the function's checked exceptions without declaring them.
+     *
+     * @param original the application's own function, to be named in a warning
+     */
+    public static <T extends @Nullable Object> T run(Mono<RedisLock> acquisition, LockOptions options,
+            Function<T> function, Object original) {
+        if (Schedulers.isInNonBlockingThread() || EventLoopBudget.isOnEventLoop()) {
+            throw new IllegalStateException("BlockingLocks cannot be used on the thread "
+                    + Thread.currentThread().getName() + ", which must not block. In a pipeline, use withLock or "
+                    + "withLockCallable of ReactiveRedisLocks");
+        }
+        boolean nested = CallingThread.isReserved();
+        CallingThread.setReserved(true);
+        try {
+            return new CallingThreadWork<>(function, original).acquireCallAndRelease(acquisition, options);
+        } finally {
+            CallingThread.setReserved(nested);
+        }
+    }
+
+    /** Gives decorators and spans the caller's registered thread-locals. The {@code Mono} completes at once. */
+    private static Context captureContext() {
+        Context captured = Objects.requireNonNull(
+                Mono.deferContextual(Mono::just).contextCapture().map(Context::of).block());
+        BlockingWorkThreadMarker outer = BlockingWorkThreadMarker.current();
+        return CallingThread.markAsAwaited(
+                outer == null ? captured : captured.put(BlockingWorkThreadMarker.class, outer));
+    }
+
+    private T acquireCallAndRelease(Mono<RedisLock> acquisition, LockOptions options) {
+        SingleLockGuard lock =
+                new SingleLockGuard(AwaitedLock.acquire(acquisition, scope.contextForAcquisition(context)));
+        scope.begin(lock, () -> release(lock));
+        try {
+            if (options.isFinishOnCancel()) {
+                scope.markFinishOnCancel();
+            }
+            callUntilLost(lock);
+            succeeded = failure == null;
+        } finally {
+            scope.exitAndReleaseIfLast();
+        }
+        releasedOrLost.acquireUninterruptibly();
+        Throwable thrown = failure == null ? lockFailure : failure;
+        if (thrown != null) {
+            WorkErrorMarker.markAsFromWork(thrown);
+            throw CallingThreadWork.<RuntimeException>rethrow(thrown);
+        }
+        return Objects.requireNonNull(result, "called").value();
+    }
+
+    private void callUntilLost(SingleLockGuard lock) {
+        Disposable running = scope.deferRelease(() -> lock.loss().isPresent());
+        FunctionInterrupter interrupter = FunctionInterrupter.begin();
+        try {
+            scope.markLocksInUse();
+            lock.lost().<Throwable>map(lock::createLossError).onErrorResume(Mono::just).subscribe(loss -> {
+                stopWaiting(loss);
+                interrupter.interrupt();
+            });
+            if (lock.isAcquired()) {
+                result = callWithThreadMarked(lock.handle());
+            } else if (lock.loss().isEmpty()) {
+                throw new IllegalStateException(
+                        "The lock " + WireText.shown(lock.key()) + " was released before its work could begin");
+            }
+        } catch (Throwable thrown) {
+            failure = thrown;
+        } finally {
+            interrupter.end();
+            running.dispose();
+        }
+        // The function may have noticed a loss that is not announced yet.
+        Throwable loss = lock.errorIfLost();
+        failure = combine(failure, loss == null ? lockFailure : loss);
+    }
+
+    private @Nullable Result<T> callWithThreadMarked(RedisLock lock) throws Exception {
+        // This thread may belong to that scheduler, so nested calls must not queue there.
+        Scheduler occupied = Objects.requireNonNullElseGet(scope.blockingScheduler(), Schedulers::boundedElastic);
+        int level = BlockingWorkThreadMarker.chooseNestingLevel(context);
+        return BlockingWorkThreadMarker.callWithThreadMarked(scope, occupied, level, context, () -> {
+            try {
+                T value = function.call(lock);
+                UnfinishedResultWarning.warnIfUnfinished(value, original, lock.key());
+                return new Result<>(value);
+            } catch (Throwable thrown) {
+                throw CallingThreadWork.<RuntimeException>rethrow(thrown);
+            }
+        });
+    }
+
+    private static @Nullable Throwable combine(@Nullable Throwable ofFunction, @Nullable Throwable loss) {
+        if (ofFunction == null || loss == null) {
+            return ofFunction == null ? loss : ofFunction;
+        } else if (ofFunction instanceof Error) {
+            ofFunction.addSuppressed(loss);
+            return ofFunction;
+        }
+        loss.addSuppressed(ofFunction);
+        return loss;
+    }
+
+    private void release(SingleLockGuard lock) {
+        Mono<Boolean> release = Mono.defer(lock::release);
+        (succeeded ? WorkEnd.ON_ALL_THREADS.followedBy(release) : release)
+                .subscribe(null, this::stopWaiting, () -> stopWaiting(lock.errorIfLost()), context);
+    }
+
+    private void stopWaiting(@Nullable Throwable error) {
+        if (error != null) {
+            lockFailure = error;
+        }
+        releasedOrLost.release();
+    }
+
+    @SuppressWarnings("unchecked")
+    private static <E extends Throwable> RuntimeException rethrow(Throwable thrown) throws E {
+        throw (E) thrown;
+    }
+}
