@@ -2,6 +2,7 @@ package io.redislock.spring.boot.transactions;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.redislock.reactor.BlockingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.spring.boot.Contexts;
@@ -58,7 +59,23 @@ class EnclosingJdbcTransactionTest {
 
         assertThat(FlushedLog.read(output).lines().filter(line -> line.contains(WARNING))).singleElement().asString()
                 .contains("WARN", "\"a\"", "Accounts.deposit", "stale data", "survive a rollback",
-                        "withLockCallable(key, lock -> bean.transactionalMethod())");
+                        "BlockingLocks.of(locks).withLock(key, lock -> bean.transactionalMethod())");
+    }
+
+    @Test
+    void lockOnTheCallingThreadIsLoggedOnlyForItsEarlyRelease(CapturedOutput output) {
+        run(locks -> transaction.execute(status -> BlockingLocks.of(locks).withLock("a", lock -> "written")));
+
+        assertThat(FlushedLog.read(output)).containsOnlyOnce(WARNING).contains("begin the transaction inside it")
+                .doesNotContain("another thread");
+    }
+
+    @Test
+    void transactionInsideALockOnTheCallingThreadIsNotLoggedEvenIfItReenters(CapturedOutput output) {
+        run(locks -> BlockingLocks.of(locks).withLock("a", lock -> transaction.execute(status ->
+                BlockingLocks.of(locks).withLock("a", locks.defaults().reentrant(), again -> "written"))));
+
+        assertThat(FlushedLog.read(output)).doesNotContain(WARNING);
     }
 
     @Test

@@ -5,6 +5,7 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.thread.AsyncLogger;
+import io.redislock.reactor.internal.thread.CallingThread;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.reactor.internal.work.WorkTracker;
@@ -70,10 +71,11 @@ public final class LockInsideTransactionWarnings {
             LOG.warnSynchronouslyIfAllowed("The lock " + WireText.shown(key) + " is acquired inside the transaction of "
                     + transactionName
                     + ", which commits after the lock is released, so the next holder may read stale data. "
-                    + (reactive != null ? "Acquire the lock first and begin the transaction inside it."
+                    + (reactive != null || CallingThread.awaits(context)
+                            ? "Acquire the lock first and begin the transaction inside it."
                             : "Work that is passed to the lock runs on another thread, outside this JDBC or JPA "
                             + "transaction, so its writes survive a rollback. Acquire the lock first, outside any "
-                            + "transaction: withLockCallable(key, lock -> bean.transactionalMethod())."));
+                            + "transaction: BlockingLocks.of(locks).withLock(key, lock -> bean.transactionalMethod())."));
         }
     }
 
