@@ -82,6 +82,13 @@ class BenchmarksTest {
     }
 
     @Test
+    void threadsThatBlockAreComparedWithRedisson() {
+        assertThat(benchmarks.run("blocking", "--seconds", "1")).isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(6).contains("64 in flight", "redisson");
+    }
+
+    @Test
     void waitingForAReplicaIsComparedWithTheOrdinaryLock() {
         assertThat(benchmarks.run("replicas", "--seconds", "1")).isZero();
 

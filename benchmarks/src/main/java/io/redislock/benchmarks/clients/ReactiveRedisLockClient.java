@@ -3,6 +3,7 @@ package io.redislock.benchmarks.clients;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.redislock.LockOptions;
+import io.redislock.reactor.BlockingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import java.time.Duration;
@@ -10,7 +11,7 @@ import java.util.List;
 import reactor.core.publisher.Mono;
 
 /** This library, with its default options but for the lease and how long a caller waits. */
-final class ReactiveRedisLockClient implements KindsClient {
+final class ReactiveRedisLockClient implements KindsClient, BlockingClient {
 
     private final LockOptions once;
     private final LockOptions patient;
@@ -62,6 +63,12 @@ final class ReactiveRedisLockClient implements KindsClient {
     @Override
     public Mono<Boolean> twoKeyCycle(String first, String second) {
         return locks.withLocks(List.of(first, second), patient, held -> Mono.just(true));
+    }
+
+    @Override
+    public void lockAndUnlock(String key) {
+        // Not kept in a field, because this client also runs on releases without that class.
+        BlockingLocks.of(locks).runWithLock(key, patient, lock -> { });
     }
 
     @Override

@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.redisson.Redisson;
+import org.redisson.api.RLock;
 import org.redisson.api.RLockReactive;
 import org.redisson.api.RPermitExpirableSemaphoreReactive;
 import org.redisson.api.RedissonClient;
@@ -16,7 +17,7 @@ import reactor.core.publisher.Mono;
  * Redisson's reactive lock, with its default settings but for the threads and the subscriptions. The owner is a number
  * instead of a thread, and the lease is given, so that its watchdog has nothing to do.
  */
-final class RedissonLockClient implements KindsClient {
+final class RedissonLockClient implements KindsClient, BlockingClient {
 
     private final AtomicLong owners = new AtomicLong();
     private final long leaseMillis;
@@ -93,6 +94,13 @@ final class RedissonLockClient implements KindsClient {
             long owner = owners.incrementAndGet();
             return lock.lock(leaseMillis, TimeUnit.MILLISECONDS, owner).then(lock.unlock(owner)).thenReturn(true);
         });
+    }
+
+    @Override
+    public void lockAndUnlock(String key) {
+        RLock lock = redisson.getLock(key);
+        lock.lock(leaseMillis, TimeUnit.MILLISECONDS);
+        lock.unlock();
     }
 
     @Override

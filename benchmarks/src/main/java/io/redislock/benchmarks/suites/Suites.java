@@ -12,8 +12,9 @@ public final class Suites {
     private static final List<Suite> SUITES = List.of(
             new UncontendedSuite(), new HandoffSuite(), new WithLockSuite(), new ProcessesSuite(), new CounterSuite(),
             new WakeupSuite(), new IdleSuite(), new MemorySuite(), new ScaleSuite(), new KindsSuite(),
-            new ReplicasSuite(), new OverheadSuite(), new UsingWhenSuite(), new AnnotationSuite(), new EndpointSuite(),
-            new StartupSuite(), new StampedeSuite(), new FailoverSuite(), new OverloadSuite(), new FleetSuite());
+            new ReplicasSuite(), new OverheadSuite(), new UsingWhenSuite(), new BlockingSuite(), new AnnotationSuite(),
+            new EndpointSuite(), new StartupSuite(), new StampedeSuite(), new FailoverSuite(), new OverloadSuite(),
+            new FleetSuite());
 
     private Suites() {}
 
