@@ -55,7 +55,7 @@ class DocumentedPersistenceTest {
     }
 
     @Test
-    void documentedStepsKeepEveryKey() {
+    void documentedStepsKeepEveryKey() throws IOException {
         for (EmbeddedRedis server : List.of(replica, primary)) {
             // In microseconds per key. Steps that did not wait for the file would now lose the data.
             run(server, "CONFIG SET rdb-key-save-delay 300");
@@ -63,7 +63,7 @@ class DocumentedPersistenceTest {
             List<String> wait = codeOfStep(2);
             Await.until("the file is complete",
                     () -> run(server, wait.get(0)).lines().toList().containsAll(wait.subList(1, wait.size())));
-            run(server, codeOfStep(3).get(0));
+            addToFile(server, codeOfStep(3).get(0));
         }
         run(primary, "SET not-in-the-snapshot 1");
         Await.until("the replica has the last key", () -> keys(replica) == KEYS + 1);
@@ -77,8 +77,7 @@ class DocumentedPersistenceTest {
 
     @Test
     void onlyEditingTheFileErasesBothServers() throws IOException {
-        Path conf = Path.of(on(primary, redis -> redis.configGet("dir")).get("dir"), "redis.conf");
-        Files.writeString(conf, "appendonly yes\n", StandardOpenOption.APPEND);
+        addToFile(primary, "appendonly yes");
 
         primary.restart();
 
@@ -93,6 +92,11 @@ class DocumentedPersistenceTest {
     private static List<String> codeOfStep(int number) {
         String step = Documentation.section("Turning on persistence").split("(?m)^\\d\\. ")[number];
         return CODE.matcher(step).results().map(code -> code.group(1)).toList();
+    }
+
+    private static void addToFile(EmbeddedRedis server, String line) throws IOException {
+        Path conf = Path.of(on(server, redis -> redis.configGet("dir")).get("dir"), "redis.conf");
+        Files.writeString(conf, line + "\n", StandardOpenOption.APPEND);
     }
 
     private static long keys(EmbeddedRedis server) {
