@@ -29,6 +29,7 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.FaultProxy;
 import java.util.List;
+import java.util.ServiceConfigurationError;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
@@ -165,6 +166,32 @@ class ErrorOnEventLoopTest {
 
         assertThat(locks.query("a").block(Await.PATIENCE)).isEqualTo("a");
         assertThat(log.with(REPLACING)).hasSize(1);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"linkage", "other", "wrapped"})
+    void listenersErrorBeforeTheWriteKeepsTheConnection(String kind) {
+        client.addListener(new CommandListener() {
+            @Override
+            public void commandStarted(CommandStartedEvent event) {
+                if (isFirstTrigger(event.getCommand())) {
+                    switch (kind) {
+                        case "linkage" -> throw new NoClassDefFoundError("in a listener");
+                        case "other" -> throw new ServiceConfigurationError("in a listener");
+                        default -> throw new IllegalStateException(new AssertionError("in a listener"));
+                    }
+                }
+            }
+        });
+        ReactiveRedisLocks locks = connect();
+        RedisLock held = locks.acquireOrFail("held", PATIENT).block(Await.PATIENCE);
+
+        assertThat(locks.query(TRIGGER).toFuture()).failsWithin(Await.PATIENCE).withThrowableThat()
+                .withCauseInstanceOf(LockUnavailableException.class).withMessageContaining("in a listener");
+
+        assertCallsBehindGetTheirOwnReplies(locks::query);
+        Deployment.assertStillHeld(held);
+        assertThat(log.with(REPLACING)).isEmpty();
     }
 
     private ReactiveRedisLocks connect() {

@@ -183,6 +183,22 @@ class RepliesOutOfStepTest {
         assertThat(proxy.accepted()).isEqualTo(connections + 3);
     }
 
+    /** A slow machine can only lengthen the pause. */
+    @Test
+    @Tag("slow")
+    void repeatedReplacementWaitsBeforeItConnects() {
+        connectToOneServer();
+        proxy.answerWith(command -> command.equals("GET " + TRIGGER) ? ":1" : null);
+        assertOutcomeUnknown(locks.query(TRIGGER));
+        assertLockWorks(locks, FREE);
+        long startNanos = System.nanoTime();
+
+        assertOutcomeUnknown(locks.query(TRIGGER));
+        assertLockWorks(locks, FREE);
+
+        assertThat(Duration.ofNanos(System.nanoTime() - startNanos)).isGreaterThanOrEqualTo(Duration.ofMillis(250));
+    }
+
     /** Lettuce then fails the oldest command without consuming its reply, as it does when memory runs out. */
     @Test
     @Tag("slow")

@@ -388,6 +388,19 @@ public final class Outbox implements CommandOutbox {
 
     private void dispatch(List<RedisCommand<String, String, ?>> batch) {
         try {
+            dispatchOrFail(batch);
+        } catch (Error halfWritten) {
+            outOfStep = halfWritten; // first, because any call could overflow the stack again
+            executeOnEventLoop(() -> batch.forEach(command -> command.completeExceptionally(halfWritten)));
+        }
+    }
+
+    /**
+     * The JVM can run out of stack or memory in the middle of a write. Any other throwable comes from code that runs
+     * before it, such as a command listener, because Netty passes a handler's failure to the promise of the write.
+     */
+    private void dispatchOrFail(List<RedisCommand<String, String, ?>> batch) {
+        try {
             if (connection == null) {
                 batch.forEach(command -> command.completeExceptionally(primary.notConnected()));
             } else if (batch.size() == 1) {
@@ -401,11 +414,18 @@ public final class Outbox implements CommandOutbox {
                     break;
                 }
             }
-        } catch (RuntimeException refused) {
-            batch.forEach(command -> command.completeExceptionally(refused));
-        } catch (Error halfWritten) {
-            outOfStep = halfWritten; // first, because any call could overflow the stack again
-            executeOnEventLoop(() -> batch.forEach(command -> command.completeExceptionally(halfWritten)));
+        } catch (VirtualMachineError halfWritten) {
+            throw halfWritten;
+        } catch (RuntimeException | Error thrown) {
+            Throwable refused = thrown;
+            if (StoreCommand.isOrWrapsError(thrown)) {
+                checkForLostWrites();
+                refused = new IllegalStateException(thrown.toString());
+                refused.addSuppressed(thrown); // as its cause, an Error would count as a sign of shifted replies
+            }
+            for (RedisCommand<String, String, ?> command : batch) {
+                command.completeExceptionally(refused);
+            }
         }
     }
 
