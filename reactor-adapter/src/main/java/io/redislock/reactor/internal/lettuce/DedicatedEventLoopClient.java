@@ -12,7 +12,9 @@ import io.lettuce.core.resource.ClientResources;
 import io.lettuce.core.resource.DefaultClientResources;
 import io.lettuce.core.resource.DefaultEventLoopGroupProvider;
 import io.lettuce.core.resource.ThreadFactoryProvider;
+import io.netty.channel.EventLoopGroup;
 import io.netty.util.concurrent.DefaultThreadFactory;
+import io.netty.util.concurrent.Future;
 import io.redislock.reactor.internal.lettuce.connection.HiddenField;
 import io.redislock.reactor.internal.lettuce.connection.NettyChannelRegistry;
 import io.redislock.reactor.internal.lettuce.connection.OptionsMirroringClient;
@@ -75,7 +77,7 @@ final class DedicatedEventLoopClient extends OptionsMirroringClient {
 
     private static ClientResources withDedicatedEventLoops(ClientResources originResources) {
         ClientResources.Builder builder = originResources.mutate()
-                .eventLoopGroupProvider(new DefaultEventLoopGroupProvider(
+                .eventLoopGroupProvider(new EventLoops(
                         Math.max(DefaultClientResources.MIN_IO_THREADS, originResources.ioThreadPoolSize()),
                         THREAD_FACTORY_PROVIDER))
                 .nettyCustomizer(new NettyChannelRegistry(originResources.nettyCustomizer()))
@@ -116,6 +118,24 @@ final class DedicatedEventLoopClient extends OptionsMirroringClient {
             });
         }
         return shutdownCompleted.copy();
+    }
+
+    /** Lettuce's shutdown would miss a group that an attempt to connect is just creating, so this one waits for it. */
+    static final class EventLoops extends DefaultEventLoopGroupProvider {
+
+        EventLoops(int count, io.lettuce.core.resource.ThreadFactoryProvider threads) {
+            super(count, threads);
+        }
+
+        @Override
+        public synchronized <T extends EventLoopGroup> T allocate(Class<T> type) {
+            return super.allocate(type);
+        }
+
+        @Override
+        public synchronized Future<Boolean> shutdown(long quietPeriod, long timeout, TimeUnit unit) {
+            return super.shutdown(quietPeriod, timeout, unit);
+        }
     }
 
     /** These resources mostly belong to the origin, and so are never shut down as a whole. */

@@ -14,8 +14,11 @@ import io.lettuce.core.event.command.CommandStartedEvent;
 import io.lettuce.core.protocol.ProtocolVersion;
 import io.lettuce.core.resource.ClientResources;
 import io.lettuce.core.resource.NettyCustomizer;
+import io.lettuce.core.resource.Transports;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.channel.Channel;
+import io.netty.channel.EventLoopGroup;
+import io.netty.util.concurrent.DefaultThreadFactory;
 import io.redislock.reactor.internal.lettuce.connection.HiddenField;
 import io.redislock.reactor.support.LoggedLines;
 import io.redislock.testsupport.Await;
@@ -24,6 +27,8 @@ import java.lang.reflect.Field;
 import java.lang.reflect.Proxy;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -124,6 +129,22 @@ class DedicatedEventLoopClientTest {
         } finally {
             field.set(origin, value);
         }
+    }
+
+    @Test
+    void shutdownEndsTheEventLoopsThatAreJustBeingCreated() throws InterruptedException {
+        AtomicReference<Thread> stopper = new AtomicReference<>();
+        var loops = new DedicatedEventLoopClient.EventLoops(2, pool -> {
+            stopper.get().start();
+            Await.until("the shutdown waits or has ended", () -> stopper.get().getState() != Thread.State.RUNNABLE);
+            return new DefaultThreadFactory(pool, true);
+        });
+        stopper.set(new Thread(() -> loops.shutdown(0, 1, TimeUnit.SECONDS)));
+
+        EventLoopGroup group = loops.allocate(Transports.eventLoopGroupClass());
+
+        stopper.get().join(Await.PATIENCE.toMillis());
+        assertThat(group.isShuttingDown()).isTrue();
     }
 
     private static Field accessible(Class<?> type, String name) throws NoSuchFieldException {
