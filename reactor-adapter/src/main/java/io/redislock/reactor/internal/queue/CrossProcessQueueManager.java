@@ -8,8 +8,9 @@ import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.FailedFeatureRetryBackoff;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReferenceArray;
 import org.jspecify.annotations.Nullable;
@@ -47,7 +48,8 @@ public final class CrossProcessQueueManager {
     private final String processIdPrefix;
     private final AtomicBoolean denialLogged = new AtomicBoolean();
     private final AtomicLong nodeSequence = new AtomicLong();
-    private final AtomicInteger activeNodeCount = new AtomicInteger();
+    /** The ID of each node of this process, with what to run once it has left its queue. */
+    private final Map<String, Runnable> activeNodes = new ConcurrentHashMap<>();
     private final AtomicReferenceArray<@Nullable CrossProcessContentionState> recentContention =
             new AtomicReferenceArray<>(MAX_RECENT_KEYS);
 
@@ -95,7 +97,7 @@ public final class CrossProcessQueueManager {
     }
 
     private @Nullable ProcessQueueStore findQueueStoreIfAvailable(String key) {
-        ProcessQueueStore queue = failureBackoff.isPaused() || activeNodeCount.get() >= MAX_NODES ? null
+        ProcessQueueStore queue = failureBackoff.isPaused() || activeNodes.size() >= MAX_NODES ? null
                 : store.queue(key);
         if (queue == null || !failureBackoff.hasLastTryFailed()) {
             return queue;
@@ -131,14 +133,25 @@ public final class CrossProcessQueueManager {
         if (queue == null) {
             return null;
         }
-        activeNodeCount.incrementAndGet();
         String id = processIdPrefix + nodeSequence.incrementAndGet() + RANK_SEPARATOR + rank;
+        activeNodes.put(id, () -> { });
         return new ProcessQueueNode(this, queue.withContext(context), key, id, contention::onRivalSeen, onChange,
                 shutdown.delayClose());
     }
 
-    void onNodeLeft(ShutdownPhaseTracker.PendingOperation pending) {
-        activeNodeCount.decrementAndGet();
+    /**
+     * Tracking does not report this process's own writes, and its next node may join before the previous one has left.
+     * Does nothing if the node has left already, or belongs to another process.
+     */
+    void watchLocalNode(String id, Runnable onLeft) {
+        activeNodes.replace(id, onLeft);
+    }
+
+    void onNodeLeft(String id, ShutdownPhaseTracker.PendingOperation pending) {
+        Runnable onLeft = activeNodes.remove(id);
+        if (onLeft != null) {
+            onLeft.run();
+        }
         pending.markDone();
     }
 

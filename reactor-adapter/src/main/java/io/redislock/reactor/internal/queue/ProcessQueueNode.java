@@ -161,6 +161,7 @@ public final class ProcessQueueNode {
                 return;
             }
             reading = true;
+            queues.watchLocalNode(predecessorId, this::readPredecessor);
         }
         if (CrossProcessQueueManager.canOvertake(id, predecessorId)) {
             updatePosition(PASSED);
@@ -247,7 +248,7 @@ public final class ProcessQueueNode {
                         predecessorId != null || lastJoinerWasLocal
                                 ? store.compareAndSet(CrossProcessQueueManager.tailKey(key), id, predecessorId)
                                 : Mono.empty())
-                .doOnTerminate(() -> queues.onNodeLeft(closeBlocker))
+                .doOnTerminate(() -> queues.onNodeLeft(id, closeBlocker))
                 .subscribe(null, queues::backOffFromQueueing);
     }
 }

@@ -16,7 +16,7 @@ public interface KeyWatcher {
     /** Any of these keys may have changed: all were deleted, or reports may have been missed. */
     void mayHaveChanged(Predicate<String> keysOnTheWire);
 
-    /** These keys are no longer watched: {@link LockStore#isWatched} says no now. */
+    /** These keys, or only their queues, are no longer watched. {@link LockStore#isWatched} tells which. */
     void unwatched(Predicate<String> keysOnTheWire);
 
     /**

@@ -173,6 +173,7 @@ final class LockEntry extends ShutdownPhaseTracker.PendingOperation {
             holders.checkOwnershipOfAll(steps);
             tell(AttemptPacer::onKeyChanged);
         });
+        queueChanged();
     }
 
     /** A key of the queue between processes has changed. */

@@ -66,7 +66,13 @@ public final class QuorumLockStore implements LockStore, InFlightLimiterProvider
     /** A push from any server counts. */
     @Override
     public void watch(KeyWatcher watcher) {
-        KeyWatcher ofEach = new KeyWatcher() {
+        for (int index = 0; index < members.size(); index++) {
+            members.get(index).store().watch(watcherOfServer(watcher, members.subList(0, index)));
+        }
+    }
+
+    private KeyWatcher watcherOfServer(KeyWatcher watcher, List<QuorumMember> earlier) {
+        return new KeyWatcher() {
 
             @Override
             public void changed(String keyOnTheWire) {
@@ -80,7 +86,9 @@ public final class QuorumLockStore implements LockStore, InFlightLimiterProvider
 
             @Override
             public void unwatched(Predicate<String> keysOnTheWire) {
-                watcher.unwatched(key -> keysOnTheWire.test(key) && !isWatched(key));
+                // The first server that is watched keeps the queue, whose changes no other server reports.
+                watcher.unwatched(key -> keysOnTheWire.test(key)
+                        && (!isWatched(key) || earlier.stream().noneMatch(member -> member.store().isWatched(key))));
             }
 
             @Override
@@ -88,7 +96,6 @@ public final class QuorumLockStore implements LockStore, InFlightLimiterProvider
                 return watcher.isAwaited(keyOnTheWire);
             }
         };
-        members.forEach(member -> member.store().watch(ofEach));
     }
 
     /** A lock changes its holder on a majority, of which one server at least reports it if a majority does. */
@@ -289,7 +296,7 @@ public final class QuorumLockStore implements LockStore, InFlightLimiterProvider
 
     /**
      * Also sets the key again where it is missing, because its server was away or has lost its data, unless it is
-     * missing on a majority. Waits for all servers, because nothing may be sent after the answer: a release could come
+     * missing on a majority. Waits for all votes, because nothing may be sent after the answer: a release could come
      * first.
      */
     @Override
@@ -299,17 +306,26 @@ public final class QuorumLockStore implements LockStore, InFlightLimiterProvider
                         store -> store.prolong(key, value, expiry, fencing, timeout)), votes -> share(timeout))
                 .flatMap(votes -> votes.isMajority(reply -> reply != OwnedReply.DONE) ? owned(votes)
                         : votes.answer(OwnedReply.DONE)
-                                .filterWhen(done -> setAgain(votes, key, value, expiry, timeout)
-                                        .map(set -> votes.count(OwnedReply.DONE::equals) + set >= quorum.majority()))
+                                .filterWhen(done -> setAgain(votes, key, value, expiry, timeout))
                                 .switchIfEmpty(votes.fail()));
     }
 
-    private static Mono<Long> setAgain(Votes<OwnedReply> votes, LockKey key, String value, Duration expiry,
+    /**
+     * Emits whether a majority has the key, and waits for no further server once it has. The commands are never
+     * cancelled, or a release could overtake them.
+     */
+    private Mono<Boolean> setAgain(Votes<OwnedReply> votes, LockKey key, String value, Duration expiry,
             Duration timeout) {
-        return Flux.fromIterable(votes.saying(OwnedReply.ABSENT::equals))
-                .flatMap(member -> member.write(key, value, timeout, store -> store.take(key, value, expiry, timeout))
-                        .onErrorComplete())
-                .filter(answer -> answer.reply() != TakeReply.BUSY).count();
+        int needed = Math.max(0, quorum.majority() - votes.count(OwnedReply.DONE::equals));
+        return Mono.deferContextual(context -> {
+            List<Mono<Answer<TakeReply>>> commands = votes.saying(OwnedReply.ABSENT::equals).stream()
+                    .map(member -> member.write(key, value, timeout, store -> store.take(key, value, expiry, timeout))
+                            .onErrorComplete().contextWrite(context).cache())
+                    .toList();
+            commands.forEach(Mono::subscribe);
+            return Flux.merge(commands).filter(answer -> answer.reply() != TakeReply.BUSY)
+                    .take(needed).count().map(set -> set == needed);
+        });
     }
 
     /** What a majority says about a key and its owner; empty when there is none. */

@@ -382,6 +382,36 @@ class QuorumMinorityTest {
         released(third);
     }
 
+    @Test
+    void renewedMajorityDoesNotWaitForTheKeyToBeSetAgainButTheReleaseDoes() {
+        acquire(PATIENT);
+        third.delete("key");
+        third.faults(Fault.RESENT, Fault.LATE); // the prolongation, and what sets the key again
+
+        assertThat(quorum.prolong(KEY, token.value(), LONG, null, PATIENT).map(Answer::reply).toFuture())
+                .isCompletedWithValue(OwnedReply.DONE);
+
+        assertThat(release()).isEqualTo(OwnedReply.DONE);
+        assertThat(third.releases()).isZero();
+        third.runLate();
+        released(third);
+    }
+
+    @Test
+    void prolongationWaitsOnlyForTheKeysThatItsMajorityNeeds() {
+        List<FaultyLockStore> five = Stream.generate(() -> new FaultyLockStore(LeaseClock.system())).limit(5).toList();
+        five.subList(0, 2).forEach(server -> server.put("key", "value", LONG));
+        five.get(2).faults(Fault.REFUSED);
+        five.subList(3, 5).forEach(server -> server.faults(Fault.RESENT, Fault.LATE));
+        var reply = new QuorumLockStore(List.copyOf(five), TimeSource.of(LeaseClock.system()))
+                .prolong(KEY, "value", LONG, null, PATIENT).map(Answer::reply).toFuture();
+        assertThat(reply).isNotDone();
+
+        five.get(4).runLate();
+
+        assertThat(reply).isCompletedWithValue(OwnedReply.DONE);
+    }
+
     private void released(FaultyLockStore server) {
         Await.until("the key is released", () -> server.releases() > 0 && server.value("key").isEmpty());
     }
