@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.thread;
 
+import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import org.jspecify.annotations.Nullable;
@@ -18,8 +19,6 @@ public final class AsyncLogger {
     /** A full queue takes a few megabytes of memory. */
     private static final int MAX_QUEUED_LINES = 10_000;
 
-    private static final OnDemandThreadScheduler THREAD = new OnDemandThreadScheduler("redislock-log", true,
-            () -> false);
     private static final AtomicInteger QUEUED_LINES = new AtomicInteger();
     private static final AtomicLong DROPPED_LINES = new AtomicLong();
 
@@ -66,21 +65,22 @@ public final class AsyncLogger {
         if (!enabled) {
             return;
         }
-        if (QUEUED_LINES.incrementAndGet() > MAX_QUEUED_LINES) {
+        if (QUEUED_LINES.incrementAndGet() > MAX_QUEUED_LINES || !OnDemandThreadScheduler.trySchedule(
+                LibraryThreads.INSTANCE.logThread, () -> writeLine(line), Duration.ZERO)) {
             DROPPED_LINES.incrementAndGet();
             QUEUED_LINES.decrementAndGet();
-            return;
         }
-        THREAD.schedule(() -> {
-            try {
-                line.run();
-                reportDroppedLines();
-            } catch (RuntimeException fromTheAppender) {
-                DROPPED_LINES.incrementAndGet();
-            } finally {
-                QUEUED_LINES.decrementAndGet();
-            }
-        });
+    }
+
+    private static void writeLine(Runnable line) {
+        try {
+            line.run();
+            reportDroppedLines();
+        } catch (RuntimeException fromTheAppender) {
+            DROPPED_LINES.incrementAndGet();
+        } finally {
+            QUEUED_LINES.decrementAndGet();
+        }
     }
 
     /**
@@ -94,11 +94,6 @@ public final class AsyncLogger {
             Loggers.getLogger("io.redislock.reactor.internal.time.Log")
                     .warn("{} log lines were dropped, because the appender was too slow", dropped);
         }
-    }
-
-    /** Runs a short task on the logging thread, once the lines that are queued now have been written. */
-    static void runWhenFlushed(Runnable task) {
-        THREAD.schedule(task);
     }
 
     static boolean isFlushed() {

@@ -2,14 +2,11 @@ package io.redislock.reactor.internal.thread;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.LinkedList;
-import java.util.List;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.Executor;
-import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import reactor.core.scheduler.Scheduler;
 
@@ -53,30 +50,55 @@ final class GrowingThreadPool implements Executor {
 
     @Override
     public synchronized void execute(Runnable task) {
-        queue.add(task);
         if (coreWorker == null) {
-            coreWorker = new PoolWorker();
-            workers.add(coreWorker);
-            coreThread.schedule(coreWorker);
+            PoolWorker worker = new PoolWorker();
+            // This comes first, so that a rejection leaves the pool as it was.
+            coreThread.schedule(worker);
+            coreWorker = worker;
+            workers.add(worker);
         } else if (!checkScheduled) {
-            scheduleGrowthCheck();
+            scheduleGrowthCheck(checkInterval);
         }
+        queue.add(task);
     }
 
-    @GuardedBy("this")
-    private void scheduleGrowthCheck() {
-        checkScheduled = true;
-        timer.schedule(() -> createThreadsIfNeeded().forEach(Thread::start), checkInterval.toNanos(),
-                TimeUnit.NANOSECONDS);
+    private synchronized void scheduleGrowthCheck(Duration delay) {
+        checkScheduled = OnDemandThreadScheduler.trySchedule(timer, this::grow, delay);
     }
 
-    /** The caller must start the threads, because that takes too long to do while holding the monitor. */
-    private synchronized List<Thread> createThreadsIfNeeded() {
-        if (queue.isEmpty()) {
+    /** Starting threads takes too long to do while holding the monitor. */
+    private void grow() {
+        boolean started = true;
+        for (int missing = countMissingThreads(); missing > 0 && started; missing--) {
+            started = tryAddThread();
+        }
+        synchronized (this) {
             checkScheduled = false;
-            return List.of();
+            if (!queue.isEmpty()) {
+                scheduleGrowthCheck(started ? checkInterval : OnDemandThreadScheduler.START_RETRY_DELAY);
+            }
         }
-        scheduleGrowthCheck();
+    }
+
+    private boolean tryAddThread() {
+        PoolWorker worker = new PoolWorker();
+        long number;
+        synchronized (this) {
+            workers.add(worker);
+            number = ++addedThreadCount;
+        }
+        try {
+            coreThread.newThread("-" + number, worker).start();
+            return true;
+        } catch (OutOfMemoryError noMoreThreads) {
+            synchronized (this) {
+                workers.remove(worker);
+            }
+            return false;
+        }
+    }
+
+    private synchronized int countMissingThreads() {
         int waiting = 0;
         int running = 0;
         for (PoolWorker worker : workers) {
@@ -88,13 +110,7 @@ final class GrowingThreadPool implements Executor {
             }
         }
         int wanted = PROCESSORS + 2 * waiting + Math.min(2 * running, MAX_RUNNABLE_THREADS);
-        List<Thread> threads = new ArrayList<>();
-        while (workers.size() < Math.min(wanted, MAX_THREADS) && threads.size() < queue.size()) {
-            PoolWorker worker = new PoolWorker();
-            workers.add(worker);
-            threads.add(coreThread.newThread("-" + ++addedThreadCount, worker));
-        }
-        return threads;
+        return Math.min(Math.min(wanted, MAX_THREADS) - workers.size(), queue.size());
     }
 
     private synchronized @Nullable Runnable takeTaskOrRetireWorker(PoolWorker worker) {

@@ -53,7 +53,7 @@ public interface InlineOrOffloadExecutor extends Executor {
         return Mono.empty();
     }
 
-    /** Keeps the library's threads alive, even when idle, until the returned {@code Disposable} is disposed. */
+    /** Starts the library's threads, and keeps them alive until the returned {@code Disposable} is disposed. */
     default Disposable retainThreads() {
         return Disposables.disposed();
     }

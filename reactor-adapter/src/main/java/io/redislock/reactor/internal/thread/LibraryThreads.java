@@ -17,8 +17,8 @@ import reactor.core.scheduler.Schedulers;
  * <p>Expiry has its own timer, because {@code redislock-timer} can fall seconds behind when thousands of calls time out
  * at once.
  *
- * <p>Each thread starts on first use. Once all instances of {@code ReactiveRedisLocks} are closed, each thread ends as
- * soon as it has no task left.
+ * <p>The threads start with the first {@code ReactiveRedisLocks}, because the process may be unable to start one when a
+ * lock is lost. Once all instances are closed, each thread ends as soon as it has no task left.
  */
 public final class LibraryThreads implements InlineOrOffloadExecutor {
 
@@ -39,20 +39,24 @@ public final class LibraryThreads implements InlineOrOffloadExecutor {
     public final OnDemandThreadScheduler timer = new OnDemandThreadScheduler("redislock-timer", false,
             this::isRetained);
     public final OnDemandThreadScheduler expiryTimer = new OnDemandThreadScheduler("redislock-timer-expiry", false,
-            this::isRetained);
+            this::isRetained, timer);
+    final OnDemandThreadScheduler logThread = new OnDemandThreadScheduler("redislock-log", true,
+            this::isRetained, timer);
     private final AtomicInteger retainCount = new AtomicInteger();
     private final OnDemandThreadScheduler lossThread = new OnDemandThreadScheduler("redislock-loss", false,
-            this::isRetained);
+            this::isRetained, timer);
     private final OnDemandThreadScheduler signalThread = new OnDemandThreadScheduler("redislock-signal", false,
-            this::isRetained);
+            this::isRetained, timer);
     /**
      * This thread stands in for an overloaded event loop. Reactor allows {@code block()} on Lettuce's event loops, so
      * this thread allows it too. Otherwise a subscriber that blocks would throw only under heavy load.
      */
     private final OnDemandThreadScheduler overflowThread = new OnDemandThreadScheduler("redislock-overflow", true,
-            this::isRetained);
+            this::isRetained, timer);
     private final OnDemandThreadScheduler connectThread = new OnDemandThreadScheduler("redislock-connect", true,
-            this::isRetained);
+            this::isRetained, timer);
+    private final List<OnDemandThreadScheduler> coreThreads =
+            List.of(timer, expiryTimer, lossThread, signalThread, overflowThread, connectThread, logThread);
     private final GrowingThreadPool lossPool = new GrowingThreadPool(lossThread, expiryTimer, LOSS_POOL_CHECK_INTERVAL);
     private final GrowingThreadPool signalPool = new GrowingThreadPool(signalThread, timer, POOL_CHECK_INTERVAL);
     private final GrowingThreadPool overflowPool = new GrowingThreadPool(overflowThread, timer, POOL_CHECK_INTERVAL);
@@ -94,7 +98,7 @@ public final class LibraryThreads implements InlineOrOffloadExecutor {
 
     @Override
     public Mono<Void> awaitQueuedLogLines() {
-        Mono<Void> written = Mono.create(sink -> AsyncLogger.runWhenFlushed(() -> overflowPool.execute(sink::success)));
+        Mono<Void> written = Mono.create(sink -> logThread.schedule(() -> overflowPool.execute(sink::success)));
         return Mono.defer(() -> AsyncLogger.isFlushed() ? Mono.empty()
                 : written.timeout(LOG_FLUSH_TIMEOUT, Mono.empty(), timer));
     }
@@ -102,11 +106,11 @@ public final class LibraryThreads implements InlineOrOffloadExecutor {
     @Override
     public Disposable retainThreads() {
         retainCount.incrementAndGet();
+        coreThreads.forEach(OnDemandThreadScheduler::wakeOrStartThread);
         Disposable.Swap once = Disposables.swap();
         once.replace(() -> {
             retainCount.decrementAndGet();
-            List.of(timer, expiryTimer, lossThread, signalThread, overflowThread, connectThread)
-                    .forEach(OnDemandThreadScheduler::stopThreadIfUnused);
+            coreThreads.forEach(OnDemandThreadScheduler::stopThreadIfUnused);
         });
         return once;
     }

@@ -1,8 +1,10 @@
 package io.redislock.reactor.internal.thread;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.Future;
+import java.util.concurrent.RejectedExecutionException;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
@@ -14,7 +16,10 @@ import reactor.core.scheduler.Schedulers;
 
 /**
  * A scheduler with one daemon thread, which starts with the first task, and ends when no task is left and
- * {@code retained} is false. The scheduler never rejects a task, and disposing a task never interrupts it.
+ * {@code retained} is false. Disposing a task never interrupts it.
+ *
+ * <p>If the process cannot start the thread, tasks stay queued, and the {@code retryTimer} and each new task try again.
+ * A task is rejected only if no timer can do that and the scheduler is not retained, since it might then wait forever.
  *
  * <p>The two obvious alternatives do not fit:
  * <ul>
@@ -26,18 +31,31 @@ import reactor.core.scheduler.Schedulers;
  */
 public final class OnDemandThreadScheduler implements Scheduler {
 
+    /** This is not shorter, because the JVM prints a warning for each thread that it fails to start. */
+    static final Duration START_RETRY_DELAY = Duration.ofMillis(100);
+
     private static final long UNUSED_PERIOD = 1;
 
     private final String name;
     private final boolean mayBlock;
     private final BooleanSupplier retained;
+    private final @Nullable Scheduler retryTimer;
     @GuardedBy("this")
     private @Nullable ScheduledThreadPoolExecutor executor;
+    /** Makes the thread factory decline, so that the executor queues a task without throwing. */
+    private volatile boolean startFailed;
+    @GuardedBy("this")
+    private boolean retryScheduled;
 
     OnDemandThreadScheduler(String name, boolean mayBlock, BooleanSupplier retained) {
+        this(name, mayBlock, retained, null);
+    }
+
+    OnDemandThreadScheduler(String name, boolean mayBlock, BooleanSupplier retained, @Nullable Scheduler retryTimer) {
         this.name = name;
         this.mayBlock = mayBlock;
         this.retained = retained;
+        this.retryTimer = retryTimer;
     }
 
     @Override
@@ -48,8 +66,11 @@ public final class OnDemandThreadScheduler implements Scheduler {
     @Override
     public synchronized Disposable schedule(Runnable task, long delay, TimeUnit unit) {
         if (executor == null) {
-            executor = new ScheduledThreadPoolExecutor(1, loop -> newThread("", loop));
+            executor = new ScheduledThreadPoolExecutor(1, loop -> startFailed ? null : newThread("", loop));
             executor.setRemoveOnCancelPolicy(true);
+            startThread(executor);
+        } else if (startFailed) {
+            startThread(executor);
         }
         OneShotTask oneShot = new OneShotTask(task);
         // The task may serve many callers, so it must stay out of the current caller's trace. Tracing agents pass that
@@ -57,6 +78,39 @@ public final class OnDemandThreadScheduler implements Scheduler {
         // its first run.
         oneShot.future = executor.scheduleWithFixedDelay(oneShot, delay, UNUSED_PERIOD, unit);
         return oneShot;
+    }
+
+    @GuardedBy("this")
+    private void startThread(ScheduledThreadPoolExecutor threadless) {
+        startFailed = false;
+        try {
+            threadless.prestartCoreThread();
+        } catch (OutOfMemoryError noMoreThreads) {
+            startFailed = true;
+            retryScheduled = retryScheduled
+                    || retryTimer != null && trySchedule(retryTimer, this::retryStart, START_RETRY_DELAY);
+            if (!retryScheduled && !retained.getAsBoolean()) {
+                throw new RejectedExecutionException("The thread " + name + " cannot be started", noMoreThreads);
+            }
+        }
+    }
+
+    private synchronized void retryStart() {
+        retryScheduled = false;
+        wakeOrStartThread();
+    }
+
+    void wakeOrStartThread() {
+        trySchedule(this, () -> { }, Duration.ZERO);
+    }
+
+    static boolean trySchedule(Scheduler scheduler, Runnable task, Duration delay) {
+        try {
+            scheduler.schedule(task, delay.toNanos(), TimeUnit.NANOSECONDS);
+            return true;
+        } catch (RejectedExecutionException noThread) {
+            return false;
+        }
     }
 
     private void cancel(OneShotTask task) {
@@ -76,7 +130,7 @@ public final class OnDemandThreadScheduler implements Scheduler {
         if (!retained.getAsBoolean()) {
             synchronized (this) {
                 if (executor != null) {
-                    schedule(() -> { });
+                    wakeOrStartThread();
                 }
             }
         }
@@ -108,8 +162,7 @@ public final class OnDemandThreadScheduler implements Scheduler {
         try {
             task.run();
         } catch (Throwable thrown) {
-            // The logger is not in a static field, because AsyncLogger has this class in one, and static initializers
-            // that need each other can deadlock. Operators filter logs by the name, so it must not change.
+            // Operators filter logs by this name, so it must not change.
             AsyncLogger.of("io.redislock.reactor.internal.time.LibraryThreads")
                     .warn("A task on " + Thread.currentThread().getName() + " threw", thrown);
         }

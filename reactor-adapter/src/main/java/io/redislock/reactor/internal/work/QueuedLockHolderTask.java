@@ -55,9 +55,16 @@ final class QueuedLockHolderTask implements Disposable {
         this.task = task;
     }
 
-    /** Never falls back to a spare thread, and throws {@link RejectedExecutionException} if the scheduler does. */
+    /** Never falls back to a spare thread, and throws {@link RejectedExecutionException} if the scheduler fails. */
     QueuedLockHolderTask scheduleOn(Scheduler scheduler) {
-        schedulerSubmission.replace(scheduler.schedule(() -> runIfUnclaimed(spareSubmission)));
+        try {
+            schedulerSubmission.replace(scheduler.schedule(() -> runIfUnclaimed(spareSubmission)));
+        } catch (OutOfMemoryError noMoreThreads) {
+            // The scheduler may have queued the task before it failed to start a thread.
+            if (tryClaim(schedulerSubmission)) {
+                throw new RejectedExecutionException(scheduler + " cannot start a thread", noMoreThreads);
+            }
+        }
         warnIfTaskWaitsTooLong(scheduler);
         return this;
     }
@@ -71,7 +78,7 @@ final class QueuedLockHolderTask implements Disposable {
         };
         try {
             schedulerSubmission.replace(Schedulers.boundedElastic().schedule(() -> runIfUnclaimed(spareSubmission)));
-        } catch (RejectedExecutionException fullOrDisposed) {
+        } catch (RejectedExecutionException | OutOfMemoryError noThread) {
             fallBack.run();
             return this;
         }
@@ -179,7 +186,8 @@ final class QueuedLockHolderTask implements Disposable {
             return scheduler instanceof SpareThreadPool
                     ? "All spare threads (" + SpareThreadPoolRegistry.THREADS_PER_LEVEL
                             + " or more) are busy. Limit the number of concurrent "
-                            + "withLockCallable calls, for example with the concurrency argument of flatMap"
+                            + "withLockCallable calls, for example with the concurrency argument of flatMap. If there "
+                            + "are fewer calls, the process cannot start a thread"
                     : "The configured scheduler " + scheduler + " is busy, and its tasks may be waiting for this very "
                             + "lock. Give it more threads, or configure none (Builder.scheduler, "
                             + "redislock.blocking-work) and use withLockCallable, which then falls back to spare "
