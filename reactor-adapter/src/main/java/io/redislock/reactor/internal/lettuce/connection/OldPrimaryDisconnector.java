@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.lettuce.connection;
 
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.api.StatefulConnection;
+import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
 import io.redislock.reactor.internal.lettuce.connection.OldPrimaryPolicy.Decision;
 import io.redislock.reactor.internal.thread.AsyncLogger;
@@ -26,7 +27,7 @@ import reactor.core.publisher.Mono;
  * <p>Each Sentinel is polled for its epoch over a connection that stays open. Subscribing to its events is not an
  * option, because the ACL rules that {@code docs/operating.md} recommends do not allow it. {@link OldPrimaryPolicy}
  * evaluates the replies. A Sentinel that does not answer is retried without limit, because it may later be the only one
- * to report a failover.
+ * to report a failover. The replies also count as {@link SentinelVotes}, which can overrule the choice of the server.
  *
  * <p>Other processes acquire locks on the old primary until they notice the failover too. The new primary never learns
  * of those locks, so it would let this process acquire the same ones. After leaving the old primary, this process
@@ -55,6 +56,7 @@ final class OldPrimaryDisconnector {
     private final PrimaryConnection server;
     private final RemoteAddressTracker addresses;
     private final OldPrimaryPolicy detector;
+    private final SentinelVotes votes;
     private final BooleanSupplier clientShutDown;
     /** The most recent connection to each Sentinel, by the Sentinel's index in the URI. */
     private final Map<Integer, SentinelConnection> connections = new ConcurrentHashMap<>();
@@ -65,7 +67,8 @@ final class OldPrimaryDisconnector {
         this.server = server;
         this.addresses = addresses;
         this.detector = new OldPrimaryPolicy(endpoint.uri.getSentinels().size(),
-                endpoint.sentinelRanking.highestEpoch());
+                endpoint.check.survey.highestEpoch());
+        this.votes = endpoint.check.survey.votes;
         this.clientShutDown = HiddenField.shutdownOf(endpoint.client);
     }
 
@@ -114,12 +117,30 @@ final class OldPrimaryDisconnector {
     }
 
     private Mono<?> pollSentinel(int index, SentinelConnection sentinel) {
-        return sentinel.queryPrimaryState().map(SentinelEpochRanking::epochOf).flatMap(epoch -> {
+        return sentinel.queryPrimaryState().flatMap(report -> {
+            votes.put(endpoint.uri.getSentinels().get(index), report);
+            votes.warnOfLastingDisagreement();
+            long epoch = report.epoch();
             Decision decision = detector.evaluateSentinelEpoch(index, epoch, connectedPrimaryAddress(),
-                    endpoint.sentinelRanking.highestEpoch());
+                    endpoint.check.survey.highestEpoch());
             return decision == Decision.QUERY_ADDRESS
                     ? sentinel.queryPrimaryAddresses().doOnNext(primary -> disconnectIfPrimaryReplaced(epoch, primary))
-                    : Mono.empty();
+                    : disconnectIfOverruled(sentinel, report);
+        });
+    }
+
+    /** The addresses are compared too, because the report may only have another name for the server in use. */
+    private Mono<?> disconnectIfOverruled(SentinelConnection sentinel, SentinelReport report) {
+        StatefulRedisConnection<String, String> connection = server.connection();
+        if (connection == null || !endpoint.check.isOverruled(connection, report)) {
+            return Mono.empty();
+        }
+        return sentinel.queryPrimaryAddresses().doOnNext(primary -> {
+            SocketAddress inUse = connectedPrimaryAddress();
+            if (inUse != null && connection == server.connection() && endpoint.check.follow(connection, report)
+                    && !primary.contains(inUse)) {
+                server.leaveDeposed(ACQUISITION_HOLD_OFF);
+            }
         });
     }
 
@@ -179,6 +200,7 @@ final class OldPrimaryDisconnector {
             if (RedisErrorKind.of(failure).isUnsupportedOrDenied()) {
                 return RETRY_DELAY_AFTER_REJECTION;
             }
+            votes.remove(address);
             String name = RedisEndpointConnector.displayNameOf(address);
             if (retryPause.hasLastTryFailed() && !clientShutDown.getAsBoolean() && warningLimit.tryAcquire(name)) {
                 warned = true;

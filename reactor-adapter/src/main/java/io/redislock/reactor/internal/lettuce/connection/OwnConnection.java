@@ -2,7 +2,6 @@ package io.redislock.reactor.internal.lettuce.connection;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
-import io.lettuce.core.StatefulRedisConnectionImpl;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.codec.StringCodec;
 import io.redislock.internal.protocol.WireText;
@@ -47,6 +46,7 @@ public final class OwnConnection extends OwnConnections {
     private final MovingNoticeRecorder maintenance;
     /** Refilled only when a primary is found, so that an address without one gets a single burst of connections. */
     private final AtomicInteger redials = new AtomicInteger(REDIALS);
+    private final AtomicBoolean warnedOfReplica = new AtomicBoolean();
 
     /**
      * @param uris of which one leads to the primary; none for the address that the client was made for
@@ -59,7 +59,7 @@ public final class OwnConnection extends OwnConnections {
         this.unusedKey = unusedKey;
         this.maintenance = new MovingNoticeRecorder(client, this::firstAddress);
         this.endpoints = Flux.defer(() -> Flux.fromIterable(addresses()))
-                .map(uri -> new RedisEndpointConnector(client, uri))
+                .map(uri -> new RedisEndpointConnector(client, uri, hasChoice()))
                 .collectList()
                 .cache();
     }
@@ -67,13 +67,15 @@ public final class OwnConnection extends OwnConnections {
     @Override
     public Mono<Connections> connecting(Consumer<StatefulRedisConnection<String, String>> onOpened) {
         Consumer<StatefulRedisConnection<String, String>> opened =
-                onOpened.andThen(made -> made.addListener(maintenance));
+                onOpened.andThen(made -> made.addListener(maintenance)).andThen(this::warnOfWritableReplica);
         Mono<PrimaryConnection> connected = first().doOnNext(opened).map(first -> {
             warnIfAddressIsUnknown();
-            PrimaryConnection server = new PrimaryConnection(primary().doOnNext(opened), first.getOptions());
+            PrimaryConnection server =
+                    new PrimaryConnection(primary().doOnNext(opened), reconnect(opened), first.getOptions());
             server.replace(first);
             return server;
-        });
+        }).switchIfEmpty(Mono.fromSupplier(() ->
+                new PrimaryConnection(primary().doOnNext(opened), reconnect(opened), client.getOptions())));
         Mono<PrimaryConnection> watched = uris.size() <= 1 && hasSentinels()
                 ? endpoints.flatMap(only ->
                         OldPrimaryDisconnector.connectAndMonitor(only.get(0), connected))
@@ -88,6 +90,12 @@ public final class OwnConnection extends OwnConnections {
         if (known.getHost() == null && known.getSocket() == null && known.getSentinels().isEmpty()) {
             HiddenField.SERVER_URI.warnOnce(client, "They can open no further connection, which they need to leave a "
                     + "silent or replaced primary, to wait for replicas and for Pub/Sub. Give the builder a uri.");
+        }
+    }
+
+    private void warnOfWritableReplica(StatefulRedisConnection<String, String> made) {
+        if (!hasChoice()) {
+            PrimaryCheck.warnOfWritableReplica(made, firstAddress(), unusedKey, warnedOfReplica);
         }
     }
 
@@ -114,12 +122,14 @@ public final class OwnConnection extends OwnConnections {
         return uri.getHost() == null ? uri.getSocket() : uri.getHost().toLowerCase(Locale.ROOT) + ":" + uri.getPort();
     }
 
+    /** Completes empty if the Sentinels name a replica, so that an application can start during a failover. */
     private Mono<StatefulRedisConnection<String, String>> first() {
         if (uris.size() > 1) {
             return firstOf(endpoint -> Stream.of(endpoint.connectToPrimaryWithFullTimeout(unusedKey)));
         }
         if (hasSentinels()) {
-            return firstOf(endpoint -> Stream.of(endpoint.connectToAnyRole()));
+            return firstOf(endpoint -> Stream.of(endpoint.connectWithoutWriteProbe()))
+                    .onErrorComplete(PrimaryCheck.ReplicaException.class);
         }
         // Only the blocking connect knows the client's own address.
         Mono<StatefulRedisConnection<String, String>> any = uris.isEmpty()
@@ -130,8 +140,7 @@ public final class OwnConnection extends OwnConnections {
 
     /** Keeps the connection if no better one is found, so that an application can start during a failover. */
     private Mono<StatefulRedisConnection<String, String>> preferPrimary(StatefulRedisConnection<String, String> made) {
-        if (made instanceof StatefulRedisConnectionImpl<?, ?> known
-                && "master".equals(known.getConnectionState().getRole())) { // from the handshake of RESP3
+        if ("master".equals(RoleProbe.roleInHandshake(made))) {
             return Mono.just(made);
         }
         return WriteProbe.requireWritable(LettuceReactiveApiShim.commandsOf(made), unusedKey)
@@ -150,11 +159,15 @@ public final class OwnConnection extends OwnConnections {
     }
 
     private boolean takesRedial() {
-        return uris.size() <= 1 && !hasSentinels() && redials.getAndUpdate(left -> Math.max(0, left - 1)) > 0;
+        return !hasChoice() && redials.getAndUpdate(left -> Math.max(0, left - 1)) > 0;
     }
 
     private static boolean isFromReplica(Throwable failure) {
         return RedisErrorKind.of(Objects.requireNonNullElse(failure.getCause(), failure)) == RedisErrorKind.READ_ONLY;
+    }
+
+    private boolean hasChoice() {
+        return uris.size() > 1 || hasSentinels();
     }
 
     private boolean hasSentinels() {
@@ -177,9 +190,10 @@ public final class OwnConnection extends OwnConnections {
     /** The same, as a part of the {@link FirstConnect} in this context. */
     public Connections connectingLater(Consumer<StatefulRedisConnection<String, String>> opened, Context context) {
         Mono<StatefulRedisConnection<String, String>> another =
-                FirstConnect.step(primary()).doOnNext(opened).contextWrite(context);
-        return new SingleServerConnections(new PrimaryConnection(another, client.getOptions()), another, subscriber(),
-                unusedKey);
+                FirstConnect.step(primary()).doOnNext(opened.andThen(this::warnOfWritableReplica))
+                        .contextWrite(context);
+        return new SingleServerConnections(new PrimaryConnection(another, reconnect(opened), client.getOptions()),
+                another, subscriber(), unusedKey);
     }
 
     // ---- the primary among several addresses, or behind one that may have changed ---------------------------------
@@ -190,6 +204,17 @@ public final class OwnConnection extends OwnConnections {
      */
     private Mono<StatefulRedisConnection<String, String>> primary() {
         return firstOf(endpoint -> Stream.of(dial(endpoint)));
+    }
+
+    /** Returns {@code null} for a single address, which Lettuce may reconnect to by itself. */
+    private @Nullable CheckedReconnect reconnect(Consumer<StatefulRedisConnection<String, String>> opened) {
+        return !hasChoice() ? null
+                : new CheckedReconnect(broken -> reopen(broken).doOnNext(opened), HiddenField.shutdownOf(client));
+    }
+
+    private Mono<StatefulRedisConnection<String, String>> reopen(StatefulRedisConnection<String, String> broken) {
+        return followingMaintenance(UnaryOperator.identity(), firstOf(endpoint ->
+                Stream.of(endpoint.check.hasPassed(broken) ? endpoint.connectWithoutWriteProbe() : Mono.empty())));
     }
 
     private Mono<StatefulRedisConnection<String, String>> subscriber() {

@@ -45,6 +45,8 @@ import reactor.core.publisher.Mono;
  * the new one, as Lettuce does after a reconnect. There is one {@link Outbox} for each of Lettuce's connections, and
  * one {@link SocketSession} for each of their sockets. The session is exchanged while this object is locked, and ended
  * after that, because ending it runs the callbacks of commands.
+ *
+ * <p>With a {@link CheckedReconnect}, a connection is dropped when it breaks, so that Lettuce never reconnects it.
  */
 public final class PrimaryConnection implements RedisConnectionStateListener {
 
@@ -55,6 +57,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     private static final AsyncLogger LOG = AsyncLogger.of(PrimaryConnection.class);
 
     private final StuckConnectionReconnector monitor;
+    private final @Nullable CheckedReconnect reconnect;
     private final Deadlines timeouts = new Deadlines(TimeSource.SYSTEM);
     private final InFlightLimiter window;
     private final PerSubjectThrottle outOfStepWarnings =
@@ -83,6 +86,12 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
      * @param another opens a further connection that leads to a primary, or fails; a cancelled one is closed
      */
     public PrimaryConnection(Mono<StatefulRedisConnection<String, String>> another, ClientOptions options) {
+        this(another, null, options);
+    }
+
+    PrimaryConnection(Mono<StatefulRedisConnection<String, String>> another, @Nullable CheckedReconnect reconnect,
+            ClientOptions options) {
+        this.reconnect = reconnect;
         this.monitor = new StuckConnectionReconnector(Mono.defer(() -> tryAnother(another)), this::awaitsReplies,
                 () -> isOpen() && !refusing, TimeSource.SYSTEM);
         this.dropped = options.getReplayFilter() == ClientOptions.DEFAULT_REPLAY_FILTER
@@ -200,9 +209,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     /** Nothing but the shutdown of its client closes the present connection while this is open. */
     private boolean isClientShutDown() {
         StatefulRedisConnection<String, String> present = connection();
-        return !closed && present != null
-                && (RedisEndpointConnector.isConnectionClosed(present)
-                        || present.getResources().eventExecutorGroup().isShuttingDown());
+        return !closed && (isOver() || present != null && present.getResources().eventExecutorGroup().isShuttingDown());
     }
 
     // ---- what is seen of the server -------------------------------------------------------------------------------
@@ -271,15 +278,31 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     @Override
     public void onRedisDisconnected(RedisChannelHandler<?, ?> handler) {
-        if (handler == connection()) { // else it was replaced
-            Optional.ofNullable(tracking).ifPresent(Tracking::disconnected);
-            search(NO_CONNECTION);
-            SocketSession broken;
-            synchronized (this) {
-                broken = session;
-                session = new SocketSession(broken.outbox());
+        StatefulRedisConnection<String, String> present = connection();
+        if (present != null && handler == present) { // else it was replaced
+            onSocketBroken(present);
+        }
+    }
+
+    private void onSocketBroken(StatefulRedisConnection<String, String> connection) {
+        Optional.ofNullable(tracking).ifPresent(Tracking::disconnected);
+        CheckedReconnect instead = isOver() ? null : reconnect;
+        SocketSession broken;
+        SocketSession next;
+        synchronized (this) {
+            if (connection != connection()) {
+                return;
             }
+            search(NO_CONNECTION);
+            broken = session;
+            next = new SocketSession(instead == null ? broken.outbox() : new Outbox(this, null));
+            session = next;
+        }
+        if (instead == null) {
             broken.signalEnded();
+        } else {
+            drop(broken);
+            instead.start(connection, this::replace, next.whenEnded());
         }
     }
 
@@ -302,6 +325,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     private Mono<?> tryAnother(Mono<StatefulRedisConnection<String, String>> another) {
         if (isOver()) {
             monitor.stopReconnecting();
+            sendParked(); // they fail
             return Mono.empty();
         }
         return another.doOnNext(this::replace);
@@ -312,7 +336,8 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
      * shut down either fails to connect, with errors in the log, or opens a connection that it does not close.
      */
     private boolean isOver() {
-        return closed || RedisEndpointConnector.isConnectionClosed(connection());
+        return closed || RedisEndpointConnector.isConnectionClosed(connection())
+                || reconnect != null && reconnect.clientShutDown().getAsBoolean();
     }
 
     private synchronized void found() {
@@ -345,6 +370,9 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         }
         serves();
         drop(old);
+        if (reconnect != null && !made.isOpen()) {
+            onSocketBroken(made); // it may have broken before it had the listener
+        }
         return true;
     }
 
@@ -423,7 +451,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     /** Why a command fails while there is no connection. All but an {@link IOException} is final. */
     Throwable notConnected() {
-        return closed ? new RedisException("The connection was closed") : new IOException(NO_CONNECTION);
+        return isOver() ? new RedisException("The connection was closed") : new IOException(NO_CONNECTION);
     }
 
     /** There is a connection that may lead to a primary, a new one or the old one again. */

@@ -33,29 +33,36 @@ public final class RedisEndpointConnector {
 
     final RedisClient client;
     final RedisURI uri;
-    final SentinelEpochRanking sentinelRanking;
+    final PrimaryCheck check;
     private final AdaptiveConnectTimeout connectTimeout;
     private final boolean pubSub;
 
     public RedisEndpointConnector(RedisClient client, RedisURI uri) {
-        this(client, uri, new AdaptiveConnectTimeout(uri.getTimeout()), new SentinelEpochRanking(client, uri), false);
+        this(client, uri, false);
+    }
+
+    /** @param hasChoice whether the URI has Sentinels, or is one of several */
+    RedisEndpointConnector(RedisClient client, RedisURI uri, boolean hasChoice) {
+        this(client, uri, new AdaptiveConnectTimeout(uri.getTimeout()), new PrimaryCheck(client, uri, hasChoice),
+                false);
     }
 
     private RedisEndpointConnector(RedisClient client, RedisURI uri, AdaptiveConnectTimeout connectTimeout,
-            SentinelEpochRanking sentinelRanking, boolean pubSub) {
+            PrimaryCheck check, boolean pubSub) {
         this.client = client;
         this.uri = uri;
         this.connectTimeout = connectTimeout;
-        this.sentinelRanking = sentinelRanking;
+        this.check = check;
         this.pubSub = pubSub;
     }
 
     public RedisEndpointConnector forPubSub() {
-        return new RedisEndpointConnector(client, uri, connectTimeout, sentinelRanking, true);
+        return new RedisEndpointConnector(client, uri, connectTimeout, check, true);
     }
 
-    Mono<StatefulRedisConnection<String, String>> connectToAnyRole() {
-        return closeIfCancelled(() -> openConnection(uri.getTimeout()));
+    /** Also accepts a primary that rejects writes at present. */
+    Mono<StatefulRedisConnection<String, String>> connectWithoutWriteProbe() {
+        return closeIfCancelled(() -> check.open(uri.getTimeout(), this::openConnection));
     }
 
     /**
@@ -63,15 +70,14 @@ public final class RedisEndpointConnector {
      * accepts writes.
      */
     public Mono<StatefulRedisConnection<String, String>> connectToPrimary(String unusedKey) {
-        return closeIfCancelled(() ->
-                connectTimeout.runAttemptWithChosenTimeout(limit ->
-                        requireWritable(openConnection(limit), unusedKey, limit)));
+        return closeIfCancelled(() -> connectTimeout.runAttemptWithChosenTimeout(limit ->
+                check.open(limit, address -> openWritable(address, unusedKey, limit))));
     }
 
     /** The initial connect is not retried, so it gives a slow server the full timeout of the URI. */
     Mono<StatefulRedisConnection<String, String>> connectToPrimaryWithFullTimeout(String unusedKey) {
-        return closeIfCancelled(() -> requireWritable(openConnection(connectTimeout.maxTimeout()), unusedKey,
-                connectTimeout.maxTimeout()));
+        Duration limit = connectTimeout.maxTimeout();
+        return closeIfCancelled(() -> check.open(limit, address -> openWritable(address, unusedKey, limit)));
     }
 
     /**
@@ -81,22 +87,20 @@ public final class RedisEndpointConnector {
     Mono<StatefulRedisConnection<String, String>> tryLastReportedPrimary(String unusedKey) {
         Duration limit = connectTimeout.maxTimeout();
         return closeIfCancelled(() ->
-                requireWritable(Mono.defer(() -> Mono.justOrEmpty(sentinelRanking.lastPrimaryUriWithTimeout(limit)))
-                .flatMap(this::openConnection), unusedKey, limit).onErrorComplete());
+                check.openLastChosen(limit, address -> openWritable(address, unusedKey, limit)).onErrorComplete());
     }
 
     public <T> Mono<T> queryOnTemporaryConnection(Function<RedisReactiveCommands<String, String>, Mono<T>> command) {
         return connectTimeout.runAttemptWithChosenTimeout(limit ->
-                Mono.usingWhen(closeIfCancelled(() -> openConnection(limit)),
-                connection -> withTimeout(limit, command.apply(LettuceReactiveApiShim.commandsOf(connection))),
+                Mono.usingWhen(closeIfCancelled(() -> check.open(limit, this::openConnection)),
+                connection -> withTimeout(uri, limit, command.apply(LettuceReactiveApiShim.commandsOf(connection))),
                 connection -> Mono.fromRunnable(() -> closeConnection(connection))));
     }
 
-    private Mono<StatefulRedisConnection<String, String>> requireWritable(
-            Mono<StatefulRedisConnection<String, String>> opening,
-            String unusedKey, Duration limit) {
-        return opening.timed().flatMap(opened ->
-                withTimeout(limit, WriteProbe.requireWritable(LettuceReactiveApiShim.commandsOf(opened.get()),
+    private Mono<StatefulRedisConnection<String, String>> openWritable(RedisURI address, String unusedKey,
+            Duration limit) {
+        return openConnection(address).timed().flatMap(opened ->
+                withTimeout(uri, limit, WriteProbe.requireWritable(LettuceReactiveApiShim.commandsOf(opened.get()),
                         unusedKey))
                 .onErrorMap(RedisCommandExecutionException.class,
                         rejection -> new RedisConnectionException(displayNameOf(uri) + " refuses writes", rejection))
@@ -110,11 +114,6 @@ public final class RedisEndpointConnector {
                 }));
     }
 
-    private Mono<StatefulRedisConnection<String, String>> openConnection(Duration limit) {
-        return FirstConnect.step(sentinelRanking.rankSentinels(limit))
-                .flatMap(ranked -> openConnection(copyUri(uri, ranked, limit)));
-    }
-
     private Mono<StatefulRedisConnection<String, String>> openConnection(RedisURI address) {
         return pubSub
                 ? Mono.from(ConnectAttempt.connect(client, address,
@@ -122,7 +121,7 @@ public final class RedisEndpointConnector {
                 : ConnectAttempt.connect(client, address, () -> client.connectAsync(StringCodec.UTF8, address));
     }
 
-    private <T> Mono<T> withTimeout(Duration limit, Mono<T> reply) {
+    static <T> Mono<T> withTimeout(RedisURI uri, Duration limit, Mono<T> reply) {
         return reply.materialize().timeout(limit, Mono.error(() ->
                 new RedisCommandTimeoutException(displayNameOf(uri) + " did not answer within " + limit.toMillis()
                         + " ms")),

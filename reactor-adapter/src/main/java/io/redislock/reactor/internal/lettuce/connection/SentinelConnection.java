@@ -16,7 +16,6 @@ import java.net.SocketAddress;
 import java.net.UnknownHostException;
 import java.time.Duration;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import java.util.stream.Stream;
@@ -75,17 +74,23 @@ final class SentinelConnection implements RedisConnectionStateListener {
         return address;
     }
 
-    Mono<Map<String, String>> queryPrimaryState() {
-        return withTimeout(Mono.defer(() -> sendSentinelCommand("MASTER", new MapOutput<>(StringCodec.UTF8))));
+    Mono<SentinelReport> queryPrimaryState() {
+        return withTimeout(Mono.defer(() -> sendSentinelCommand("MASTER", new MapOutput<>(StringCodec.UTF8))))
+                .map(SentinelReport::parse);
+    }
+
+    /** Needs only the permission that Lettuce itself needs. Emits nothing if the Sentinel names no primary. */
+    Mono<SentinelReport> queryAnnouncedAddress() {
+        return withTimeout(Mono.defer(() ->
+                sendSentinelCommand("GET-MASTER-ADDR-BY-NAME", new ValueListOutput<>(StringCodec.UTF8))))
+                .filter(named -> named.size() == 2)
+                .map(named -> SentinelReport.ofAddress(named.get(0), Integer.parseInt(named.get(1))));
     }
 
     /** Emits all addresses that the primary's host could resolve to, or nothing if the Sentinel names no primary. */
     Mono<List<SocketAddress>> queryPrimaryAddresses() {
-        return withTimeout(Mono.defer(() ->
-                sendSentinelCommand("GET-MASTER-ADDR-BY-NAME", new ValueListOutput<>(StringCodec.UTF8)))
-                .filter(named -> named.size() == 2)
-                .flatMap(named -> ConnectAttempt.runOnConnectThread(() ->
-                        resolveAddresses(named.get(0), Integer.parseInt(named.get(1))))));
+        return queryAnnouncedAddress().flatMap(named ->
+                withTimeout(ConnectAttempt.runOnConnectThread(() -> resolveAddresses(named.host(), named.port()))));
     }
 
     boolean isOpen() {

@@ -11,7 +11,9 @@
  * <li>Connecting: {@link RedisEndpointConnector} opens connections to one URI, with a {@link ConnectAttempt} for each
  *     and within an {@link AdaptiveConnectTimeout}. {@link MovingNoticeRecorder} follows the maintenance
  *     notices of managed services. {@link FirstConnect} keeps a {@code LinkageError} from hanging the caller.
- * <li>Sentinel: {@link SentinelEpochRanking} chooses the Sentinel to believe when connecting.
+ * <li>The choice of a server: {@link PrimaryCheck} decides whether one may be used, with a {@link RoleProbe}.
+ *     {@link CheckedReconnect} keeps a reconnect from bypassing it.
+ * <li>Sentinel: a {@link SentinelSurvey} collects the {@link SentinelVotes} when connecting.
  *     {@link OldPrimaryDisconnector} then polls each Sentinel over a {@link SentinelConnection}, and
  *     {@link OldPrimaryPolicy} decides when to leave the primary, whose address
  *     {@link RemoteAddressTracker} records.

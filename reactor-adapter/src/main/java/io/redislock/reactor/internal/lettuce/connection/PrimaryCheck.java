@@ -1,0 +1,124 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import io.lettuce.core.RedisChannelHandler;
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisConnectionException;
+import io.lettuce.core.RedisConnectionStateListener;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.redislock.reactor.internal.lettuce.command.LettuceReactiveApiShim;
+import io.redislock.reactor.internal.thread.AsyncLogger;
+import java.net.SocketAddress;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.Map;
+import java.util.Optional;
+import java.util.WeakHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Function;
+import reactor.core.publisher.Mono;
+
+/**
+ * Decides whether a server behind one URI may be used. Accepting writes is not enough: so does a replica with
+ * {@code replica-read-only no}, and a server that has restarted as a primary of its own. Where there is a choice of
+ * servers, which means Sentinel or several addresses, a server must be named by the Sentinels that win the
+ * {@link SentinelVotes}, if there are Sentinels, and must not call itself a replica.
+ *
+ * <ul>
+ * <li>The first connect, the search and the connections for Pub/Sub and WAIT get a connection only after the check.
+ * <li>Lettuce's own reconnect believes the first Sentinel that answers, and resends commands before anything can be
+ *     checked. So a connection is closed when its socket breaks, and the main one gets a {@link CheckedReconnect}.
+ * <li>Sentinels that could not vote may later {@linkplain #isOverruled overrule} the choice.
+ * </ul>
+ *
+ * <p>A single address is the application's own choice, so a replica there only draws a warning. The replicas of a
+ * Cluster redirect writes themselves.
+ */
+final class PrimaryCheck {
+
+    static final class ReplicaException extends RedisConnectionException {
+
+        ReplicaException(RedisURI uri) {
+            super(RedisEndpointConnector.displayNameOf(uri) + " is a replica");
+        }
+    }
+
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
+
+    final SentinelSurvey survey;
+    private final RedisURI uri;
+    private final boolean hasChoice;
+    /** Each connection that has passed, with the report that has led to its server. */
+    private final Map<Object, Optional<SentinelReport>> passed = Collections.synchronizedMap(new WeakHashMap<>());
+
+    PrimaryCheck(RedisClient client, RedisURI uri, boolean hasChoice) {
+        this.survey = new SentinelSurvey(client, uri);
+        this.uri = uri;
+        this.hasChoice = hasChoice;
+    }
+
+    /** Emits a connection to a server that may be used, or fails. Must not be cancelled. */
+    Mono<StatefulRedisConnection<String, String>> open(Duration limit,
+            Function<RedisURI, Mono<StatefulRedisConnection<String, String>>> connect) {
+        // Lettuce gets only the winners, or it would turn to the others when those fail.
+        return FirstConnect.step(survey.chooseSentinels(limit)).flatMap(choice ->
+                rejectReplica(connect.apply(RedisEndpointConnector.copyUri(uri, choice.sentinels(), limit)), limit)
+                        .doOnNext(connection -> passed.put(connection, Optional.ofNullable(choice.report()))));
+    }
+
+    /** The same for the server that the Sentinels chose last time. Completes empty if that is unknown. */
+    Mono<StatefulRedisConnection<String, String>> openLastChosen(Duration limit,
+            Function<RedisURI, Mono<StatefulRedisConnection<String, String>>> connect) {
+        return Mono.justOrEmpty(survey.lastPrimaryUriWithTimeout(limit))
+                .flatMap(address -> rejectReplica(connect.apply(address), limit));
+    }
+
+    private Mono<StatefulRedisConnection<String, String>> rejectReplica(
+            Mono<StatefulRedisConnection<String, String>> connecting, Duration limit) {
+        if (!hasChoice) {
+            return connecting;
+        }
+        Mono<StatefulRedisConnection<String, String>> checked = connecting.flatMap(connection ->
+                RedisEndpointConnector.withTimeout(uri, limit, RoleProbe.isReplica(connection))
+                        .flatMap(replica -> replica ? Mono.error(new ReplicaException(uri)) : Mono.just(connection))
+                        .doOnError(failure -> RedisEndpointConnector.closeConnection(connection)));
+        // One break may be chance. A second is a proxy such as Twemproxy, which hangs up on unknown commands.
+        return checked.switchIfEmpty(checked).switchIfEmpty(connecting);
+    }
+
+    boolean hasPassed(StatefulRedisConnection<String, String> connection) {
+        return passed.containsKey(connection);
+    }
+
+    boolean isOverruled(StatefulRedisConnection<String, String> connection, SentinelReport report) {
+        return passed.getOrDefault(connection, Optional.empty())
+                .filter(followed -> survey.votes.overrules(report, followed)).isPresent();
+    }
+
+    /** Returns whether the connection had followed another report until now. */
+    boolean follow(StatefulRedisConnection<String, String> connection, SentinelReport report) {
+        Optional<SentinelReport> before = passed.put(connection, Optional.of(report));
+        return before != null && before.filter(report::agreesWith).isEmpty();
+    }
+
+    /** Warns once if this connection to a single address leads to a writable replica, now or after a reconnect. */
+    static void warnOfWritableReplica(StatefulRedisConnection<String, String> connection, RedisURI uri,
+            String unusedKey, AtomicBoolean warned) {
+        Mono<?> warning = Mono.just(connection)
+                .filter(open -> "replica".equals(RoleProbe.roleInHandshake(open)))
+                .delayUntil(open -> WriteProbe.requireWritable(LettuceReactiveApiShim.commandsOf(open), unusedKey))
+                .filter(open -> !warned.getAndSet(true))
+                .doOnNext(open -> LOG.warn("The Redis at {} is a replica that accepts writes, so its locks do not "
+                        + "exclude those on any other server. Connect to the primary, and set replica-read-only to "
+                        + "yes on its replicas", RedisEndpointConnector.displayNameOf(uri)))
+                .onErrorComplete();
+        connection.addListener(new RedisConnectionStateListener() {
+
+            @Override
+            public void onRedisConnected(RedisChannelHandler<?, ?> handler, SocketAddress address) {
+                warning.subscribe();
+            }
+        });
+        warning.subscribe();
+    }
+}
