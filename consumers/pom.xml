@@ -20,6 +20,7 @@
     <module>spring-boot-3-kotlin</module>
     <module>catalog</module>
     <module>servlet</module>
+    <module>jpa</module>
     <module>kafka</module>
     <module>kafka-boot-3</module>
     <module>rabbit</module>

@@ -27,6 +27,8 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.slf4j.LoggerFactory;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
@@ -141,8 +143,31 @@ class AccountEventsTest {
     }
 
     @Test
-    void shutdownFinishesAndCommitsTheCurrentRecordAndStartsNoOther() throws Exception {
-        try (var consumer = instance(false)) {
+    void blockingWorkIsRetriedInOrderAfterBusyLostAndUnavailableLocks() throws Exception {
+        try (var consumer = instance(BlockingAccountEvents.class, true, "--redislock.wait-at-most=100ms");
+                Admin admin = admin()) {
+            ReactiveRedisLocks locks = consumer.getBean(ReactiveRedisLocks.class);
+            collectLoggedFailures();
+            ledger.before(1, Mono.error(new ClassCastException("a type that Spring does not retry by default")));
+            ledger.before(2, locks.query(KEY).flatMap(owner -> locks.release(KEY, owner)).then(Mono.never()));
+            locks.take(KEY, "rival", PATIENCE).block(PATIENCE);
+            send(consumer, 5);
+
+            await().atMost(PATIENCE).until(() -> retried.contains(LockNotAcquiredException.class));
+            redis.stop();
+            await().atMost(PATIENCE).until(() -> retried.contains(LockUnavailableException.class));
+            redis.start(); // without the rival's key
+            await().atMost(PATIENCE).until(() -> committed(admin) == 5);
+        }
+
+        assertThat(ledger.firstApplied()).containsExactly(0, 1, 2, 3, 4);
+        assertThat(retried).contains(ClassCastException.class, LockLostException.class);
+    }
+
+    @ParameterizedTest
+    @ValueSource(classes = {AccountEvents.class, BlockingAccountEvents.class})
+    void shutdownFinishesAndCommitsTheCurrentRecordAndStartsNoOther(Class<?> listener) throws Exception {
+        try (var consumer = instance(listener, false)) {
             var container = consumer.getBean(KafkaListenerEndpointRegistry.class).getListenerContainers().iterator()
                     .next();
             Sinks.Empty<Void> begun = Sinks.empty();
@@ -160,20 +185,24 @@ class AccountEventsTest {
     }
 
     private ConfigurableApplicationContext instance(boolean consuming) {
+        return instance(AccountEvents.class, consuming);
+    }
+
+    private ConfigurableApplicationContext instance(Class<?> listener, boolean consuming, String... arguments) {
         LockListener names = new LockListener() {
             @Override
             public void acquired(String name, String key, Duration waited, long attempts) {
                 lockNames.add(name);
             }
         };
-        return new SpringApplicationBuilder(Shop.class, AccountEvents.class)
+        return new SpringApplicationBuilder(Shop.class, listener)
                 .initializers(context -> context.getBeanFactory().registerSingleton("names", names))
                 .initializers(context -> context.getBeanFactory().registerSingleton("ledger", ledger))
                 .properties("spring.main.banner-mode=off", "spring.data.redis.port=" + redisPort,
                         "spring.kafka.bootstrap-servers=" + broker.getBrokersAsString(),
                         "spring.kafka.consumer.auto-offset-reset=earliest",
                         "spring.kafka.listener.auto-startup=" + consuming)
-                .run();
+                .run(arguments);
     }
 
     private Admin admin() {

@@ -1,6 +1,7 @@
 package shop;
 
 import io.redislock.RedisLockException;
+import io.redislock.reactor.ReactiveRedisLocks;
 import java.time.Duration;
 import org.springframework.amqp.ImmediateRequeueAmqpException;
 import org.springframework.amqp.rabbit.annotation.RabbitListener;
@@ -15,10 +16,12 @@ class AccountEvents {
         Mono<Void> apply(String accountId, String event);
     }
 
+    private final ReactiveRedisLocks locks;
     private final LockWaiter waiter;
     private final Accounts accounts;
 
-    AccountEvents(LockWaiter waiter, Accounts accounts) {
+    AccountEvents(ReactiveRedisLocks locks, LockWaiter waiter, Accounts accounts) {
+        this.locks = locks;
         this.waiter = waiter;
         this.accounts = accounts;
     }
@@ -27,7 +30,8 @@ class AccountEvents {
     @RabbitListener(queues = "account-events")
     void onEvent(@Header("account") String id, String event) {
         try {
-            waiter.run("account:" + id, Duration.ofMinutes(5), () -> accounts.apply(id, event));
+            waiter.run(Duration.ofMinutes(5),
+                    options -> locks.withLock("account:" + id, options, lock -> accounts.apply(id, event)).block());
         } catch (RedisLockException failure) {
             throw new ImmediateRequeueAmqpException(failure); // even with default-requeue-rejected=false
         }

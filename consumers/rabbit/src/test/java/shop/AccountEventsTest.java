@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 
 import io.redislock.LockListener;
 import io.redislock.LockUnavailableException;
+import io.redislock.reactor.ReactiveRedisLocks;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -16,9 +17,10 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.amqp.core.QueueBuilder;
 import org.springframework.amqp.rabbit.connection.CachingConnectionFactory;
 import org.springframework.amqp.rabbit.core.RabbitAdmin;
@@ -84,14 +86,16 @@ class AccountEventsTest {
         connections.destroy();
     }
 
-    @Test
-    void everyMessageIsAppliedInOrderAlthoughRedisIsDownForTenSeconds(CapturedOutput log) throws IOException {
+    @ParameterizedTest
+    @ValueSource(classes = {AccountEvents.class, BlockingAccountEvents.class})
+    void everyMessageIsAppliedInOrderAlthoughRedisIsDownForTenSeconds(Class<?> listener, CapturedOutput log)
+            throws IOException {
         Sinks.Empty<Void> outageDue = Sinks.empty();
         Sinks.Empty<Void> outageBegun = Sinks.empty();
         Mono<Void> outage = Mono.fromRunnable(outageDue::tryEmitEmpty).then(outageBegun.asMono());
         send(EVENTS);
 
-        try (var consumer = consumer((id, event) ->
+        try (var consumer = consumer(listener, (id, event) ->
                 Integer.parseInt(event) == OUTAGE_AT ? outage.then(apply(id, event)) : apply(id, event))) {
             outageDue.asMono().block(PATIENCE);
             redis.stop();
@@ -107,9 +111,11 @@ class AccountEventsTest {
         assertThat(log).doesNotContain("@Locked on");
     }
 
-    @Test
-    void messageThatWaitsDuringAShutdownIsAppliedInOrderByTheNextInstance(CapturedOutput log) throws IOException {
-        try (var consumer = consumer(this::apply)) {
+    @ParameterizedTest
+    @ValueSource(classes = {AccountEvents.class, BlockingAccountEvents.class})
+    void messageThatWaitsDuringAShutdownIsAppliedInOrderByTheNextInstance(Class<?> listener, CapturedOutput log)
+            throws IOException {
+        try (var consumer = consumer(listener, this::apply)) {
             redis.stop();
             send(3);
             attemptFailed.asMono().block(PATIENCE);
@@ -120,28 +126,47 @@ class AccountEventsTest {
         assertThat(messagesIn(DEAD_LETTERS)).isZero();
 
         redis.start();
-        try (var next = consumer(this::apply)) {
+        try (var next = consumer(listener, this::apply)) {
             await().atMost(PATIENCE).until(() -> applied.contains(2));
         }
 
         assertThat(applied).containsExactly(0, 1, 2);
     }
 
+    @ParameterizedTest
+    @ValueSource(classes = {AccountEvents.class, BlockingAccountEvents.class})
+    void workThatOutlastsItsContainerFinishesInTheDrain(Class<?> listener) throws IOException {
+        Sinks.Empty<Void> begun = Sinks.empty();
+        Sinks.Empty<Void> draining = Sinks.empty();
+        send(1);
+
+        try (var consumer = consumer(listener, (id, event) ->
+                Mono.fromRunnable(begun::tryEmitEmpty).then(draining.asMono()).then(apply(id, event)))) {
+            begun.asMono().block(PATIENCE);
+            consumer.getBean(ReactiveRedisLocks.class).withLock("probe", lock -> Mono.delay(WORK)).repeat()
+                    .subscribe(null, refused -> draining.tryEmitEmpty());
+        }
+
+        assertThat(applied).containsExactly(0);
+    }
+
     private Mono<Void> apply(String accountId, String event) {
         return Mono.delay(WORK).then(Mono.fromRunnable(() -> applied.add(Integer.parseInt(event))));
     }
 
-    private ConfigurableApplicationContext consumer(AccountEvents.Accounts accounts) throws IOException {
+    private ConfigurableApplicationContext consumer(Class<?> listener, AccountEvents.Accounts accounts)
+            throws IOException {
         LockListener failures = new LockListener() {
             @Override
             public void unavailable(String name, String key, Duration waited, LockUnavailableException failure) {
                 attemptFailed.tryEmitEmpty();
             }
         };
-        return new SpringApplicationBuilder(Shop.class, AccountEvents.class, LockWaiter.class)
+        return new SpringApplicationBuilder(Shop.class, listener, LockWaiter.class)
                 .initializers(context -> context.getBeanFactory().registerSingleton("failures", failures))
                 .initializers(context -> context.getBeanFactory().registerSingleton("accounts", accounts))
                 .properties("spring.main.banner-mode=off", "spring.data.redis.port=" + redisPort,
+                        "redislock.drain-timeout=1m",
                         "spring.rabbitmq.host=127.0.0.1", "spring.rabbitmq.port=" + broker.port(),
                         // An application may have these already, so the recipe's settings must override them.
                         "spring.rabbitmq.listener.simple.retry.enabled=true",

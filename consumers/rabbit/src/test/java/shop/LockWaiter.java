@@ -3,29 +3,38 @@ package shop;
 import static io.redislock.RedisLockException.busy;
 import static io.redislock.RedisLockException.unavailable;
 
+import io.redislock.LockOptions;
+import io.redislock.RedisLockException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.function.Supplier;
+import java.util.function.Consumer;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.stereotype.Component;
 import reactor.core.publisher.Mono;
-import reactor.util.retry.Retry;
 
 // snippet: lock-waiter
 @Component
 record LockWaiter(ReactiveRedisLocks locks, ConfigurableApplicationContext context) {
 
-    void run(String key, Duration maxWait, Supplier<Mono<Void>> work) {
+    void run(Duration maxWait, Consumer<LockOptions> oneLockCall) {
         var deadline = Instant.now().plus(maxWait);
         var options = locks.defaults().name("messages").waitAtMost(Duration.ofSeconds(2)).finishOnCancel();
-        var neverBegan = busy().or(unavailable());
-        locks.withLock(key, options, lock -> work.get())
+        while (true) {
+            try {
+                oneLockCall.accept(options);
+                return;
+            } catch (RedisLockException failure) {
+                if (!busy().or(unavailable()).test(failure)) {
+                    throw failure;
+                }
                 // Also pauses before giving up, because the broker may deliver the message again at once.
-                .onErrorResume(neverBegan, failure -> Mono.delay(Duration.ofSeconds(1)).then(Mono.error(failure)))
-                .retryWhen(Retry.indefinitely()
-                        .filter(neverBegan.and(failure -> !context.isClosed() && Instant.now().isBefore(deadline))))
-                .block();
+                Mono.delay(Duration.ofSeconds(1)).block();
+                if (context.isClosed() || Instant.now().isAfter(deadline)) {
+                    throw failure;
+                }
+            }
+        }
     }
 }
 // end

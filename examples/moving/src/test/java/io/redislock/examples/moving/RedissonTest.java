@@ -8,12 +8,15 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
 
 import io.lettuce.core.RedisClient;
 import io.redislock.LockLostException;
+import io.redislock.LockNotAcquiredException;
 import io.redislock.LockUnavailableException;
+import io.redislock.reactor.BlockingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.testsupport.Await;
@@ -21,6 +24,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -118,6 +122,49 @@ class RedissonTest {
 
         assertThat(ran).succeedsWithin(Await.PATIENCE);
         Await.until("it is free", () -> !old.isLocked());
+    }
+
+    @Test
+    @Timeout(60)
+    void blockingCodeThatLosesTheNewLockLeavesNoOldLock() {
+        RLock old = BETWEEN.getLock("a");
+        CompletableFuture<Boolean> rivalGotIt = new CompletableFuture<>();
+
+        assertThatExceptionOfType(LockLostException.class).isThrownBy(() ->
+                BlockingLocks.of(locks).withLocks(KEYS, held -> {
+                    locks.revoke("a").subscribe();
+                    while (!Thread.currentThread().isInterrupted()) {
+                        LockSupport.park();
+                    }
+                    old.lockAsync().toCompletableFuture().join();
+                    try {
+                        return rivalGotIt.complete(OLD.getLock("a").tryLockAsync().toCompletableFuture().join());
+                    } finally {
+                        old.unlockAsync().toCompletableFuture().join();
+                    }
+                }));
+
+        assertThat(rivalGotIt).isCompletedWithValue(false);
+        assertThat(old.isLocked()).isFalse();
+    }
+
+    @Test
+    void jobKeepsItsLockOnlyAfterSuccess() {
+        assertThatExceptionOfType(ArithmeticException.class)
+                .isThrownBy(() -> runOnce(Mono.error(new ArithmeticException())));
+
+        assertThat(runOnce(Mono.just("done"))).isEqualTo("done");
+
+        assertThatExceptionOfType(LockNotAcquiredException.class).isThrownBy(() -> runOnce(Mono.just("again")));
+    }
+
+    private String runOnce(Mono<String> job) {
+        AtomicReference<String> value = new AtomicReference<>();
+        return locks.withLock("job", locks.defaults().noWait().holdAtLeast(Duration.ofHours(1)), lock -> {
+            value.set(lock.value());
+            return job;
+        }).onErrorResume(failure -> value.get() != null,
+                failure -> locks.release("job", value.get()).then(Mono.error(failure))).block(Await.PATIENCE);
     }
 
     @Test
