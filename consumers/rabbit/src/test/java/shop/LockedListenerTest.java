@@ -34,7 +34,8 @@ class LockedListenerTest {
 
         List<String> warnings = log.getAll().lines().filter(line -> line.contains("@Locked on ")).toList();
         assertThat(warnings)
-                .allSatisfy(line -> assertThat(line).contains("block()", "docs/consumers.md", "\"message-listener\""))
+                .allSatisfy(line -> assertThat(line).contains("block()", "BlockingLocks", "docs/consumers.md",
+                        "\"message-listener\""))
                 .map(LockedListenerTest::methodOf)
                 .containsExactlyInAnyOrder("rabbit", "rabbitHandler", "jms", "repeatedJms", "sqs", "sqsHandler",
                         "amqp", "redis", "rabbitAndJms");

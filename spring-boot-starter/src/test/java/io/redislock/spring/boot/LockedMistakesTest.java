@@ -35,7 +35,7 @@ class LockedMistakesTest {
                     @Locked("'key'")
                     void work() {
                     }
-                }, "returns void", "withLockCallable(key, lock -> work()).block()"),
+                }, "returns void", "BlockingLocks.of(locks).runWithLock(key, lock -> work())"),
                 arguments(new Object() {
                     @Locked("'key'")
                     CompletableFuture<String> work() {
@@ -144,7 +144,7 @@ class LockedMistakesTest {
                     .startsWith("If a framework calls the method itself, as it does a message listener, keep its")
                     .contains("locks.withLock(key, lock -> work()).block()",
                             "must also retry when the lock is busy or unavailable", "docs/consumers.md",
-                            "If the work blocks, replace @Locked with locks.withLockCallable(",
+                            "If the work blocks, replace @Locked with BlockingLocks.of(locks)", "docs/blocking.md",
                             "only if it never blocks and its caller subscribes to the result")
                     .endsWith("If nothing subscribes, the method never runs.");
         });

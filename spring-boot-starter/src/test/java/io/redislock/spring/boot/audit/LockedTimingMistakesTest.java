@@ -52,7 +52,7 @@ class LockedTimingMistakesTest {
     @Test
     void aVoidJobIsAdvisedToSkipAndToHold() {
         runner.withBean(VoidJob.class).run(context -> assertThat(context).getFailure().rootCause()
-                .hasMessageContainingAll("noWait().holdAtLeast(..)", "onErrorComplete(busy())", "skipIfBusy = true")
+                .hasMessageContainingAll("noWait().holdAtLeast(..)", "runWithLock", "busy()", "skipIfBusy = true")
                 .hasMessageNotContaining(".block()"));
     }
 

@@ -78,7 +78,7 @@ class TransactionAdviceTest extends TransactionFixture {
                 });
 
         assertThat(FlushedLog.read(output)).containsOnlyOnce("its transaction manager blocks")
-                .contains("Accounts.lockedTransaction", "withLockCallable");
+                .contains("Accounts.lockedTransaction", "withLockCallable", "BlockingLocks");
     }
 
     @Test

@@ -60,7 +60,8 @@ record LockedMessageListenerWarning(String suppressionName, List<String> annotat
         (known.isEmpty() ? forUnknownListeners(methodAnnotations) : known.stream())
                 .filter(warning -> !warnings.isSuppressed(warning.suppressionName)).findFirst()
                 .ifPresent(warning -> warnings.warnUnlessSuppressed(warning.suppressionName, warning.finding,
-                        warning.remedy + ": see the recipe in docs/consumers.md of reactive-redis-lock."));
+                        warning.remedy + ": see the recipe in docs/consumers.md of reactive-redis-lock. If the work "
+                                + "itself blocks, run it with BlockingLocks."));
     }
 
     /**

@@ -49,15 +49,17 @@ final class LockedMethod implements MethodInterceptor {
             + "listener, keep its signature, remove @Locked, and call locks.withLock(key, lock -> work()).block() in "
             + "it. A message listener must also retry when the lock is busy or unavailable, or it can lose messages: "
             + "see the recipes in docs/consumers.md of reactive-redis-lock. If the work blocks, replace @Locked with "
-            + "locks.withLockCallable(key, lock -> work()).block(): inside a Mono it would block an event loop. Return "
+            + "BlockingLocks.of(locks).runWithLock(key, lock -> work()), or withLock for a result, and begin any "
+            + "transaction inside the lock: see docs/blocking.md. Inside a Mono it would block an event loop. Return "
             + "a Mono or a Flux, or make it a suspending function, only if it never blocks and its caller subscribes "
             + "to the result, as WebFlux does. If nothing subscribes, the method never runs.";
-    private static final String BLOCKING_JOB = "If the job blocks, remove @Locked, and return "
-            + "locks.withLockCallable(key, locks.defaults().noWait().holdAtLeast(..).finishOnCancel(), lock -> work())"
-            + ".onErrorComplete(busy()). If it never blocks, return a Mono or make it a suspending function, and set "
+    private static final String BLOCKING_JOB = "If the job blocks, replace @Locked with "
+            + "BlockingLocks.of(locks).runWithLock(key, locks.defaults().noWait().holdAtLeast(..), lock -> work()), "
+            + "and ignore an exception that matches busy(): see docs/blocking.md of reactive-redis-lock. "
+            + "If it never blocks, return a Mono or make it a suspending function, and set "
             + "skipIfBusy = true, atLeast and finishOnCancel = true. Unless it skips and holds, each instance runs it.";
-    private static final String SKIP_BY_HAND = " In place of skipIfBusy and atLeast, pass withLockCallable the options "
-            + "locks.defaults().noWait().holdAtLeast(..), and add onErrorComplete(busy()).";
+    private static final String SKIP_BY_HAND = " In place of skipIfBusy and atLeast, pass the options "
+            + "locks.defaults().noWait().holdAtLeast(..), and ignore an exception that matches busy().";
     private static final Pattern WITHOUT_UNIT = Pattern.compile("\\+?0*[1-9]\\d*");
 
     private final Method method;
@@ -236,7 +238,8 @@ final class LockedMethod implements MethodInterceptor {
                 "its transaction manager blocks, as those of JDBC and JPA do, so the transaction may run on an "
                         + "event loop, and it ends before the result is subscribed to",
                 "Make it a plain @Transactional method without @Locked, and call it in "
-                        + "locks.withLockCallable(key, lock -> bean.method()).");
+                        + "locks.withLockCallable(key, lock -> bean.method()) from a pipeline, or in "
+                        + "BlockingLocks.of(locks).withLock(key, lock -> bean.method()) from code that blocks.");
     }
 
     /** What the caller gets instead of the method's own result. Each subscription locks, and calls the method. */
