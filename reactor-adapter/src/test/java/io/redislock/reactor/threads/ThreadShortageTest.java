@@ -38,7 +38,7 @@ import reactor.core.scheduler.Schedulers;
 class ThreadShortageTest {
 
     @ParameterizedTest
-    @ValueSource(strings = {"open locks", "dedicated loops", "blocking function", "pools"})
+    @ValueSource(strings = {"open locks", "dedicated loops", "blocking function", "replicas", "pools"})
     void shortageLeavesNothingStuck(String scenario, @TempDir Path folder) throws Exception {
         Path output = folder.resolve("output");
         try (EmbeddedRedis server = EmbeddedRedis.start()) {
@@ -60,6 +60,7 @@ class ThreadShortageTest {
         private static final LibraryThreads THREADS = LibraryThreads.INSTANCE;
         private static final AtomicInteger FAILED_STARTS = new AtomicInteger();
         private static volatile boolean shortage;
+        private static volatile boolean failsOnlyOnce;
 
         public static void main(String... args) {
             interceptThreadStarts();
@@ -68,6 +69,7 @@ class ThreadShortageTest {
                 case "open locks" -> lossesWaitsLogAndCloseGoOn(client, connect(client));
                 case "dedicated loops" -> lossesWaitsLogAndCloseGoOn(client, connectAsTheStarterDoes(client));
                 case "blocking function" -> blockingFunctionRunsAfterwards(client);
+                case "replicas" -> replicasAreAwaitedAfterwards(connect(client));
                 default -> {
                     withoutAnyThreadTasksAreRejectedButLoggingDoesNotThrow();
                     timerStartsTheMissingThreadAfterwards();
@@ -84,8 +86,8 @@ class ThreadShortageTest {
                     .markAsBlocking(Thread.class, "start", "(Ljdk/internal/vm/ThreadContainer;)V")
                     .nonBlockingThreadPredicate(others -> thread -> true)
                     .blockingMethodCallback(method -> {
-                        if (shortage && method.getName().equals("start")) {
-                            FAILED_STARTS.incrementAndGet();
+                        if (shortage && method.getName().equals("start")
+                                && (FAILED_STARTS.incrementAndGet() == 1 || !failsOnlyOnce)) {
                             throw new OutOfMemoryError("unable to create native thread");
                         }
                     }).install();
@@ -135,6 +137,18 @@ class ThreadShortageTest {
 
             assertThat(call).succeedsWithin(Await.PATIENCE).isEqualTo("done");
             locks.close().and(onScheduler.close()).block(Await.PATIENCE);
+        }
+
+        /** The first wait for replicas opens a connection, and probes event loops that have no thread yet. */
+        private static void replicasAreAwaitedAfterwards(ReactiveRedisLocks locks) {
+            failsOnlyOnce = true; // Netty never reports a connection whose own loop has failed to start
+            shortage = true;
+
+            assertThat(locks.acquireOrFail("key", LocksFixture.PATIENT.connectedReplicas()).toFuture())
+                    .succeedsWithin(Await.PATIENCE);
+
+            assertThat(FAILED_STARTS).hasPositiveValue();
+            locks.close().block(Await.PATIENCE);
         }
 
         private static void withoutAnyThreadTasksAreRejectedButLoggingDoesNotThrow() {

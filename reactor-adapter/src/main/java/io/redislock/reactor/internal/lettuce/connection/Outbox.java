@@ -246,7 +246,11 @@ public final class Outbox implements CommandOutbox {
     public void checkOtherLoops() {
         EventLoopWatchdog watching = watch;
         if (watching != null) {
-            watching.checkSiblingLoops();
+            try {
+                watching.checkSiblingLoops();
+            } catch (OutOfMemoryError noMoreThreads) {
+                // Netty starts a loop with its first task. Connecting must go on, since it may get a running one.
+            }
         }
     }
 
