@@ -73,7 +73,7 @@ public final class BlockingLocks {
     /**
      * Returns a blocking view of the locks. Its calls and reactive ones exclude each other.
      *
-     * @param locks may be a decorator, which sees each key in
+     * @param locks may be a decorator, which gets each key on the calling thread, in
      *     {@link ReactiveRedisLocks#acquireOrFail(String, LockOptions)}
      * @return the view
      */
@@ -104,15 +104,19 @@ public final class BlockingLocks {
     /**
      * Waits for the lock, runs the work on this thread, and releases the lock. The work runs at most once, and the call
      * never ends while it runs. The lease is renewed meanwhile, up to the
-     * {@linkplain LockOptions#autoRenew(java.time.Duration) maximum hold}.
+     * {@linkplain LockOptions#autoRenew(java.time.Duration) maximum hold}. The release also waits for nested calls of
+     * {@code withLockCallable}, or with {@code finishOnCancel()}, that the work has left running.
      *
      * <p><b>A loss</b> interrupts the work. When the work has ended, the call takes that interrupt back, and throws a
      * {@code LockLostException} with the work's exception suppressed. An {@code Error} of the work is thrown instead.
-     * The thread stays interrupted if it already was, or if an enclosing lock is lost too.
+     * The thread stays interrupted if it already was, or if an enclosing lock is lost too. A thread has only one flag,
+     * so another interrupt between the loss and the end of the work is taken back as well.
      *
      * <p><b>An interrupt</b> ends the wait for the lock as it ends {@link Mono#block()}: the call keeps the flag, and
      * throws a {@code RuntimeException} whose cause is an {@code InterruptedException}. A key that it may have taken is
-     * released in the background. Once the work has begun, only the work reacts to an interrupt.
+     * released in the background. Once the work has begun, only the work reacts to an interrupt, and
+     * {@link LockOptions#finishOnCancel()} does not shield it. Cancelling an enclosing {@code withLockCallable} is such
+     * an interrupt, so set that option there.
      *
      * <p>A nested lock can fail the work with the exceptions below too. {@link io.redislock.RedisLockException#busy()}
      * and {@link io.redislock.RedisLockException#unavailable()} tell whether the work never began.
@@ -134,7 +138,9 @@ public final class BlockingLocks {
     public <T extends @Nullable Object, E extends Throwable> T withLock(String key, LockOptions options,
             Work<RedisLock, T, E> work) throws E {
         Objects.requireNonNull(work, "work");
-        return run(locks.acquireOrFail(key, aroundWork(options)), options, work::call, work);
+        Mono<RedisLock> acquisition =
+                Objects.requireNonNull(locks.acquireOrFail(key, aroundWork(options)), "acquireOrFail" + MOCK_HINT);
+        return CallingThreadWork.run(thread -> acquisition, options, work::call, work);
     }
 
     /**
@@ -197,17 +203,12 @@ public final class BlockingLocks {
     public <T extends @Nullable Object, E extends Throwable> T withLocks(Collection<String> keys, LockOptions options,
             Work<Map<String, RedisLock>, T, E> work) throws E {
         Objects.requireNonNull(work, "work");
-        return run(MultiKeyAcquisition.acquireOrFail(locks, keys, aroundWork(options)), options,
-                all -> work.call(MultiKeyAcquisition.locksByKey(all)), work);
+        return CallingThreadWork.run(
+                thread -> MultiKeyAcquisition.acquireOrFail(locks, keys, aroundWork(options), thread),
+                options, all -> work.call(MultiKeyAcquisition.locksByKey(all)), work);
     }
 
     private static LockOptions aroundWork(LockOptions options) {
         return Objects.requireNonNull(options, "options").aroundWork();
-    }
-
-    private static <T extends @Nullable Object> T run(Mono<RedisLock> acquisition, LockOptions options,
-            CallingThreadWork.Function<T> work, Object original) {
-        return CallingThreadWork.run(Objects.requireNonNull(acquisition, "acquireOrFail" + MOCK_HINT), options, work,
-                original);
     }
 }

@@ -31,7 +31,7 @@ import reactor.core.publisher.Mono;
  * <p>Both have the tag {@code lock}, which is {@link LockOptions#name(String)}, and the key as a value of high
  * cardinality. Their parent is the observation in the subscriber's Reactor context, else that of the subscribing
  * thread. The work of {@code withLock} finds the lease in its own context, so what it does is shown below the lease.
- * Commands that are sent by hand are not observed.
+ * The work of {@code BlockingLocks} keeps its thread's observation. Commands that are sent by hand are not observed.
  */
 public final class ObservedLocks extends ForwardingLocks {
 

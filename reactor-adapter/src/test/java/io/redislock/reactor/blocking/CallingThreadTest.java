@@ -6,8 +6,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.redislock.LockOptions;
 import io.redislock.reactor.BlockingLocks;
+import io.redislock.reactor.ForwardingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
 import java.io.IOException;
@@ -62,14 +65,38 @@ class CallingThreadTest {
         CompletableFuture<Thread> waiter = locks.acquireOrFail(other, PATIENT.waitAtMost(Duration.ofHours(1)))
                 .materialize().map(end -> Thread.currentThread()).toFuture();
 
-        // Both the reentrant call and the closing have a result at once.
-        Thread reentered = BlockingLocks.of(locks).withLock(key, lock -> {
-            locks.close().subscribe();
-            return locks.withLock(key, PATIENT.reentrant(), again -> Mono.just(Thread.currentThread())).block();
-        });
+        // Closing ends the other call's wait at once.
+        BlockingLocks.of(locks).runWithLock(key, lock -> locks.close().subscribe());
 
-        assertThat(reentered).isNotSameAs(Thread.currentThread());
         assertThat(waiter).succeedsWithin(PATIENCE).isNotSameAs(Thread.currentThread());
+    }
+
+    @Test
+    void reentrantCallsOfTheWorkNeedNoOtherThread() {
+        Mono<Thread> reentered =
+                REDIS.locks().withLock(key, PATIENT.reentrant().noWait(), again -> Mono.just(Thread.currentThread()));
+
+        List<Thread> threads = blocking.withLock(key, lock -> reentered.repeat(2).collectList().block());
+
+        assertThat(threads).hasSize(3).containsOnly(Thread.currentThread());
+    }
+
+    @Test
+    void decoratorSeesTheCallersTenantForEachKey() {
+        ThreadLocal<String> tenant = ThreadLocal.withInitial(() -> ":default");
+        BlockingLocks perTenant = BlockingLocks.of(new ForwardingLocks(REDIS.locks()) {
+
+            @Override
+            public Mono<RedisLock> acquireOrFail(String name, LockOptions options) {
+                return super.acquireOrFail(name + tenant.get(), options);
+            }
+        });
+        tenant.set(":acme");
+
+        long held = perTenant.withLocks(List.of(key, other),
+                all -> REDIS.redis().exists(key + ":acme", other + ":acme"));
+
+        assertThat(held).isEqualTo(2);
     }
 
     @Test

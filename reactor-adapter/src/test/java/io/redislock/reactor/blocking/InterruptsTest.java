@@ -177,6 +177,19 @@ class InterruptsTest {
     }
 
     @Test
+    void interruptReleasesTheKeysThatAreHeldSoFar() {
+        memory.makeBusy("b");
+        Caller<Integer> caller = new Caller<>(() ->
+                inMemory.withLocks(List.of("a", "b"), PATIENT.waitAtMost(Duration.ofHours(1)), all -> 1));
+        Await.until("the first key is held", () -> !memory.holds().isEmpty());
+
+        caller.thread.interrupt();
+
+        assertThat(caller.failure()).hasCauseInstanceOf(InterruptedException.class);
+        Await.until("it is released", () -> memory.query("a").blockOptional().isEmpty());
+    }
+
+    @Test
     void lockThatArrivesJustBeforeAnInterruptIsReleasedDespiteItsMinimumHold() {
         BlockingLocks racing = Decorated.with(memory,
                 lock -> lock.doAfterTerminate(Thread.currentThread()::interrupt));

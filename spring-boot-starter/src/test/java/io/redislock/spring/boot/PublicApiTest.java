@@ -45,6 +45,8 @@ class PublicApiTest {
                             .filter(file -> file.endsWith(".class") && !file.contains("internal"))
                             // Kotlin's internal functions are public to javap. They are in the other files.
                             .filter(file -> !file.endsWith("Kt.class") || file.endsWith("ExtensionsKt.class"))
+                            // An inline function's anonymous classes are public too, but each caller gets copies.
+                            .filter(file -> !file.matches(".*Kt\\$.*\\$\\d+\\.class"))
                             .sorted())
                     .toArray(String[]::new);
             ToolProvider.findFirst("javap").orElseThrow().run(printer, printer, arguments);

@@ -20,6 +20,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.SortedSet;
 import java.util.TreeSet;
+import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
@@ -71,6 +72,7 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
     private final ReactiveRedisLocks locks;
     private final List<String> keys;
     private final WaitBudget budget;
+    private final Executor requests;
     /** The parts that are held or requested, in the order of the keys. The outcome of a removed part is ignored. */
     private final List<KeyAcquisition> parts = new ArrayList<>();
     private final Sinks.One<RedisLock> outcome = Sinks.one();
@@ -79,14 +81,21 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
     private volatile LongSupplier spareCallCapacity = () -> 0;
     private boolean settled;
 
-    private MultiKeyAcquisition(ReactiveRedisLocks locks, List<String> keys, LockOptions options) {
+    private MultiKeyAcquisition(ReactiveRedisLocks locks, List<String> keys, LockOptions options, Executor requests) {
         this.locks = locks;
         this.keys = keys;
         this.budget = new WaitBudget(options);
+        this.requests = requests;
     }
 
     public static Mono<RedisLock> acquireOrFail(ReactiveRedisLocks locks, Collection<String> keys,
             LockOptions options) {
+        return acquireOrFail(locks, keys, options, Runnable::run);
+    }
+
+    /** @param requests passes each key to {@code locks}, in order; it may drop its tasks once the call has ended */
+    public static Mono<RedisLock> acquireOrFail(ReactiveRedisLocks locks, Collection<String> keys,
+            LockOptions options, Executor requests) {
         SortedSet<String> distinct = new TreeSet<>();
         for (String key : Objects.requireNonNull(keys, "keys")) {
             distinct.add(Objects.requireNonNull(key, "keys must not contain null"));
@@ -99,7 +108,7 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         // This only validates the arguments. The Monos are never subscribed to.
         sorted.forEach(key -> locks.acquireOrFail(key, options));
         return ThreadLocalRestoringSubscriber.publishInCallerContext(null,
-                new MonoDiscardOnCancel<>(() -> new MultiKeyAcquisition(locks, sorted, options), null));
+                new MonoDiscardOnCancel<>(() -> new MultiKeyAcquisition(locks, sorted, options, requests), null));
     }
 
     /** Accepts only a lock that {@link #acquireOrFail} has emitted. The map is in the order of the keys. */
@@ -158,7 +167,7 @@ public final class MultiKeyAcquisition implements MonoDiscardOnCancel.Source<Red
         while (parts.size() < end) {
             KeyAcquisition part = new KeyAcquisition(parts.size());
             parts.add(part);
-            steps.then(part::startAcquiring);
+            steps.then(() -> requests.execute(part::startAcquiring));
         }
     }
 

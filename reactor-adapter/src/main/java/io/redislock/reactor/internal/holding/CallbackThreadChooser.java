@@ -7,8 +7,10 @@ import io.redislock.reactor.internal.operator.MonoLosslessPublishOn;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.overload.AdmissionControl;
 import io.redislock.reactor.internal.store.OutageReporter;
+import io.redislock.reactor.internal.thread.CallingThread;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.ThreadLocalRestoringSubscriber;
+import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -17,8 +19,8 @@ import reactor.core.scheduler.Scheduler;
 
 /**
  * Chooses the thread that calls the application's subscribers and listeners, so that slow application code cannot delay
- * other locks. That is the current thread, unless it is a timer thread or an event loop that has used up its time
- * budget. The code is then <i>offloaded</i> to a thread pool, and closing waits for it.
+ * other locks. That is the current thread, unless it is a timer thread, a {@link CallingThread} or an event loop that
+ * has used up its time budget. The code is then <i>offloaded</i> to a thread pool, and closing waits for it.
  *
  * @param scheduler the application's scheduler, to which the chosen thread normally passes each result
  * @param listener notifies all of the application's listeners, and never throws. It may be slow, so call it only
@@ -48,7 +50,19 @@ public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler schedul
     public <T> Mono<T> publishOrReleaseIfCancelled(LockKey key,
             Supplier<? extends MonoDiscardOnCancel.Source<T>> sources) {
         return ThreadLocalRestoringSubscriber.deferInCallerContext(scheduler, key.name(),
-                on -> new MonoDiscardOnCancel<>(sources, outcome -> deliverHereOrOffload(key, outcome), on));
+                on -> new MonoDiscardOnCancel<>(sources, deliveryToCurrentCaller(key), on));
+    }
+
+    /** A reentrant call has its lock at once. On another thread, the calls that follow it would not count as nested. */
+    private Executor deliveryToCurrentCaller(LockKey key) {
+        CallingThread caller = CallingThread.current();
+        return outcome -> {
+            if (caller != null && caller == CallingThread.current()) {
+                outcome.run();
+            } else {
+                deliverHereOrOffload(key, outcome);
+            }
+        };
     }
 
     public void runHereOrOffload(LockKey key, Runnable code) {

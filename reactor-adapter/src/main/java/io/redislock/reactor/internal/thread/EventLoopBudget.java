@@ -57,9 +57,7 @@ public final class EventLoopBudget {
      */
     static boolean tryRunWithinBudget(String key, Runnable code) {
         EventLoopBudget budget = CURRENT.get();
-        if (budget == null && CallingThread.isReserved()) {
-            return false;
-        } else if (budget == null || budget.lockKeyOfRunningCode() != null) {
+        if (budget == null || budget.lockKeyOfRunningCode() != null) {
             code.run();
         } else if (budget.usedNanos < BUDGET_NANOS) {
             budget.runAndMeasure(key, code);

@@ -14,8 +14,8 @@ import reactor.core.publisher.Mono;
 public interface InlineOrOffloadExecutor extends Executor {
 
     /**
-     * Returns false without running the code on a timer thread, or on an event loop whose budget is used up. The caller
-     * should then pass the code to {@link #runOnOtherThread}.
+     * Returns false without running the code on a timer thread, a {@link CallingThread}, or an event loop whose budget
+     * is used up. The caller should then pass the code to {@link #runOnOtherThread}.
      *
      * @param key the lock that the code belongs to, for log messages; empty if there is none
      */

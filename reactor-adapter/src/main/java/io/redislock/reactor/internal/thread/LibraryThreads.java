@@ -78,7 +78,7 @@ public final class LibraryThreads implements InlineOrOffloadExecutor {
 
     @Override
     public boolean tryRunOnCurrentThread(String key, Runnable code) {
-        return !isOnTimerThread() && EventLoopBudget.tryRunWithinBudget(key, code);
+        return !isOnTimerThread() && CallingThread.current() == null && EventLoopBudget.tryRunWithinBudget(key, code);
     }
 
     @Override

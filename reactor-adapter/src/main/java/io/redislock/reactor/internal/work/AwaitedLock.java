@@ -1,8 +1,12 @@
 package io.redislock.reactor.internal.work;
 
 import io.redislock.reactor.RedisLock;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
@@ -12,11 +16,18 @@ import reactor.core.Exceptions;
 import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 
-/** Waits for a lock as {@code block()} does, but releases one that races with an interrupt instead of dropping it. */
-final class AwaitedLock implements CoreSubscriber<RedisLock> {
+/**
+ * Waits for a lock as {@code block()} does, but releases one that races with an interrupt instead of dropping it.
+ *
+ * <p>The waiting thread also makes the requests of a call with several keys. A decorator that adds a thread-local
+ * tenant to each key would otherwise lock the wrong ones.
+ */
+final class AwaitedLock implements CoreSubscriber<RedisLock>, Executor {
 
     private final Context context;
     private final Disposable.Swap wait = Disposables.swap();
+    private final Queue<Runnable> requests = new ConcurrentLinkedQueue<>();
+    /** Gets a permit for each request, and for the outcome. */
     private final Semaphore signalled = new Semaphore(0);
     private final AtomicReference<@Nullable RedisLock> granted = new AtomicReference<>();
     private volatile @Nullable Throwable failure;
@@ -25,10 +36,10 @@ final class AwaitedLock implements CoreSubscriber<RedisLock> {
         this.context = context;
     }
 
-    static RedisLock acquire(Mono<RedisLock> acquisition, Context context) {
+    static RedisLock acquire(Function<Executor, Mono<RedisLock>> acquisition, Context context) {
         AwaitedLock awaited = new AwaitedLock(context);
         if (!Thread.currentThread().isInterrupted()) {
-            acquisition.subscribe(awaited);
+            acquisition.apply(awaited).subscribe(awaited);
         }
         return awaited.await();
     }
@@ -36,11 +47,17 @@ final class AwaitedLock implements CoreSubscriber<RedisLock> {
     private RedisLock await() {
         try {
             signalled.acquire();
-        } catch (InterruptedException interrupt) {
+            for (Runnable request = requests.poll(); request != null; request = requests.poll()) {
+                request.run();
+                signalled.acquire();
+            }
+        } catch (InterruptedException | RuntimeException | Error aborted) {
             wait.dispose();
             releaseUnused();
-            Thread.currentThread().interrupt();
-            throw Exceptions.propagate(interrupt);
+            if (aborted instanceof InterruptedException) {
+                Thread.currentThread().interrupt();
+            }
+            throw Exceptions.propagate(aborted);
         }
         RedisLock lock = granted.get();
         if (lock != null) {
@@ -61,6 +78,12 @@ final class AwaitedLock implements CoreSubscriber<RedisLock> {
         if (lock != null) {
             lock.release().contextWrite(context).subscribe();
         }
+    }
+
+    @Override
+    public void execute(Runnable request) {
+        requests.add(request);
+        signalled.release();
     }
 
     @Override

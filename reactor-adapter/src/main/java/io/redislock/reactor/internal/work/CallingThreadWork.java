@@ -7,7 +7,9 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.thread.CallingThread;
 import io.redislock.reactor.internal.thread.EventLoopBudget;
 import java.util.Objects;
+import java.util.concurrent.Executor;
 import java.util.concurrent.Semaphore;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
@@ -26,7 +28,7 @@ public final class CallingThreadWork<T extends @Nullable Object> {
 
     /** The application's function, or an adapter around it. */
     @FunctionalInterface
-    public interface Function<T extends @Nullable Object> {
+    public interface Body<T extends @Nullable Object> {
 
         T call(RedisLock lock) throws Throwable;
     }
@@ -34,7 +36,7 @@ public final class CallingThreadWork<T extends @Nullable Object> {
     private record Result<T extends @Nullable Object>(T value) {
     }
 
-    private final Function<T> function;
+    private final Body<T> function;
     private final Object original;
     private final Context context = captureContext();
     private final WorkScope scope = new WorkScope(context);
@@ -45,7 +47,7 @@ public final class CallingThreadWork<T extends @Nullable Object> {
     private @Nullable Result<T> result;
     private @Nullable Throwable failure;
 
-    private CallingThreadWork(Function<T> function, Object original) {
+    private CallingThreadWork(Body<T> function, Object original) {
         this.function = function;
         this.original = original;
     }
@@ -53,22 +55,18 @@ public final class CallingThreadWork<T extends @Nullable Object> {
     /**
      * Throws the function's checked exceptions without declaring them.
      *
+     * @param acquisition receives the calling thread, which runs tasks for as long as it waits for the lock
      * @param original the application's own function, to be named in a warning
      */
-    public static <T extends @Nullable Object> T run(Mono<RedisLock> acquisition, LockOptions options,
-            Function<T> function, Object original) {
+    public static <T extends @Nullable Object> T run(Function<Executor, Mono<RedisLock>> acquisition,
+            LockOptions options, Body<T> function, Object original) {
         if (Schedulers.isInNonBlockingThread() || EventLoopBudget.isOnEventLoop()) {
             throw new IllegalStateException("BlockingLocks cannot be used on the thread "
                     + Thread.currentThread().getName() + ", which must not block. In a pipeline, use withLock or "
                     + "withLockCallable of ReactiveRedisLocks");
         }
-        boolean nested = CallingThread.isReserved();
-        CallingThread.setReserved(true);
-        try {
-            return new CallingThreadWork<>(function, original).acquireCallAndRelease(acquisition, options);
-        } finally {
-            CallingThread.setReserved(nested);
-        }
+        return CallingThread.reserveDuring(() ->
+                new CallingThreadWork<>(function, original).acquireCallAndRelease(acquisition, options));
     }
 
     /** Gives decorators and spans the caller's registered thread-locals. The {@code Mono} completes at once. */
@@ -80,7 +78,7 @@ public final class CallingThreadWork<T extends @Nullable Object> {
                 outer == null ? captured : captured.put(BlockingWorkThreadMarker.class, outer));
     }
 
-    private T acquireCallAndRelease(Mono<RedisLock> acquisition, LockOptions options) {
+    private T acquireCallAndRelease(Function<Executor, Mono<RedisLock>> acquisition, LockOptions options) {
         SingleLockGuard lock =
                 new SingleLockGuard(AwaitedLock.acquire(acquisition, scope.contextForAcquisition(context)));
         scope.begin(lock, () -> release(lock));

@@ -75,7 +75,8 @@ public final class LockInsideTransactionWarnings {
                             ? "Acquire the lock first and begin the transaction inside it."
                             : "Work that is passed to the lock runs on another thread, outside this JDBC or JPA "
                             + "transaction, so its writes survive a rollback. Acquire the lock first, outside any "
-                            + "transaction: BlockingLocks.of(locks).withLock(key, lock -> bean.transactionalMethod())."));
+                            + "transaction: BlockingLocks.of(locks).withLock(key, "
+                            + "lock -> bean.transactionalMethod())."));
         }
     }
 
