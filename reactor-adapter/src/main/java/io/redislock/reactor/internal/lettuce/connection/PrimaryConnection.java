@@ -197,7 +197,8 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         }
         String reason = monitor.reconnectReason();
         return outbox().isEventLoopBlocked() ? EventLoopWatchdog.BLOCKED_MESSAGE : reason != null ? reason
-                : heldOff != null ? "Sentinel has just replaced the primary" : "the connection has a backlog of commands";
+                : heldOff != null ? "Sentinel has just replaced the primary"
+                : "the connection has a backlog of commands";
     }
 
     /** Why Lettuce has failed a command. After a shutdown, its own message names only the part that it met first. */
