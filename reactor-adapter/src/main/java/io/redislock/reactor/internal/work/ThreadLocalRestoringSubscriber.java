@@ -94,7 +94,8 @@ public final class ThreadLocalRestoringSubscriber<T> implements CoreSubscriber<T
         Scheduler unblocked = BlockingWorkThreadMarker.chooseDeadlockFreeScheduler(configured,
                 BlockingWorkThreadMarker.chooseNestingLevel(context), context);
         WorkScope work = CallContext.of(context).acquiringScope();
-        return work == null || key == null ? unblocked : new SlowDeliveryWarningScheduler(unblocked, work, key);
+        return work == null || key == null ? new StartFailureRejectingScheduler(unblocked)
+                : new SlowDeliveryWarningScheduler(unblocked, work, key);
     }
 
     /**

@@ -202,10 +202,13 @@ public final class LocksConnection {
     }
 
     private Disposable connectLater(ReactiveRedisLocks.Builder builder, int start) {
+        // Without locks, the threads could end between two tries, and one that cannot start again would end the tries.
+        Disposable threads = TimeSource.SYSTEM.applicationCodeExecutor().retainThreads();
         return builder.connect()
                 .doOnNext(locks -> connected(locks, start)) // before retryWhen, which can drop it on a cancel
                 .doOnError(this::failed)
                 .retryWhen(new FailedFeatureRetryBackoff(TimeSource.SYSTEM, FIRST_RETRY, LONGEST_RETRY).asRetrySpec())
+                .doFinally(end -> threads.dispose())
                 .subscribe();
     }
 
