@@ -20,6 +20,7 @@ import io.redislock.testsupport.RedisProxy;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.SocketAddress;
+import java.time.Duration;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
@@ -28,6 +29,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
+import reactor.core.publisher.Mono;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowableOfType;
@@ -137,13 +139,18 @@ class ReconnectSetupsTest {
                 () -> fronts.forEach(FaultProxy::cut));
     }
 
-    @Test
-    void aPrimaryThatRejectsWritesCanBeReadAfterABreak() {
-        ReactiveRedisLocks locks = locks(ClientResources.builder(), sentinels(primary, 1));
+    @ParameterizedTest
+    @ValueSource(ints = {0, 3})
+    void aPrimaryThatRejectsWritesCanBeReadAfterABreak(int secondsOfOutage) {
+        List<FaultProxy> sentinels = sentinels(primary, 1);
+        ReactiveRedisLocks locks = locks(ClientResources.builder(), sentinels);
         deployment.adminConnection(primary).set("key", "theirs");
         deployment.adminConnection(primary).configSet("min-replicas-to-write", "1");
 
+        sentinels.forEach(front -> front.refuse(true));
         breakConnections();
+        Mono.delay(Duration.ofSeconds(secondsOfOutage)).block();
+        sentinels.forEach(FaultProxy::reset);
 
         Await.until("the key is read", () -> "theirs".equals(
                 locks.query("key").onErrorComplete(LockUnavailableException.class).block(Await.PATIENCE)));

@@ -6,6 +6,7 @@ import io.lettuce.core.RedisURI;
 import io.lettuce.core.protocol.ProtocolVersion;
 import io.lettuce.core.sentinel.api.sync.RedisSentinelCommands;
 import io.redislock.LockLoss;
+import io.redislock.LockUnavailableException;
 import io.redislock.reactor.FencedWrites;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -31,6 +32,7 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 /** The first of three Sentinels returns with an empty primary of its own, which the other two do not know. */
 @Tag("slow")
@@ -58,7 +60,8 @@ class StraySentinelTest {
         Sinks.Empty<Void> enough = Sinks.empty();
         deployment.closeAfterTest(enough::tryEmitEmpty);
         CompletableFuture<Void> traffic = Flux.range(0, 8).flatMap(key -> locks
-                        .withLock("key:" + key, lock -> Mono.fromCallable(grants::incrementAndGet)).repeat())
+                        .withLock("key:" + key, lock -> Mono.fromCallable(grants::incrementAndGet))
+                        .retryWhen(LocksFixture.IF_UNAVAILABLE).repeat())
                 .takeUntilOther(enough.asMono()).then().toFuture();
         replaceFirstSentinel(permissions);
 
@@ -89,9 +92,11 @@ class StraySentinelTest {
     @ValueSource(booleans = {false, true})
     void aNewInstanceAvoidsTheStray(boolean tie) {
         RedisURI uri = startSentinels(0, "+@all");
-        RedisSentinelCommands<String, String> last =
-                deployment.closeAfterTest(RedisClient.create(sentinels.get(2).uri())).connectSentinel().sync();
-        Await.until("it has met the others", () -> !"0".equals(last.master("main").get("num-other-sentinels")));
+        for (FaultProxy front : sentinels.subList(1, 3)) {
+            RedisSentinelCommands<String, String> real =
+                    deployment.closeAfterTest(RedisClient.create(front.uri())).connectSentinel().sync();
+            Await.until("it has met the others", () -> !"0".equals(real.master("main").get("num-other-sentinels")));
+        }
         replaceFirstSentinel("+@all");
         sentinels.get(1).refuse(tie);
 
@@ -127,6 +132,7 @@ class StraySentinelTest {
             sentinel.cut();
         });
         network.cut();
+        Deployment.awaitLock(locks, "key");
         RedisLock misplaced = locks.acquireOrFail("misplaced").block(Await.PATIENCE);
 
         sentinels.forEach(FaultProxy::reset);
@@ -134,6 +140,28 @@ class StraySentinelTest {
         assertThat(misplaced.lost().block(Await.PATIENCE)).isEqualTo(LockLoss.DELETED);
         locks.acquireOrFail("later").block(Await.PATIENCE);
         assertThat(deployment.adminConnection(primary).exists("later")).isOne();
+    }
+
+    @Test
+    void sentinelsThatAcceptNoNewConnectionStillOutvoteTheStray() {
+        RedisURI uri = startSentinels(3, "+@all");
+        AtomicInteger queries = new AtomicInteger();
+        sentinels.get(1).answerWith(command -> {
+            queries.addAndGet(command.contains("MASTER") ? 1 : 0);
+            return null;
+        });
+        ReactiveRedisLocks locks = deployment.locks(uri);
+        Await.until("the polls are under way", () -> queries.get() >= 4);
+        replaceFirstSentinel("+@all");
+        sentinels.subList(1, 3).forEach(sentinel -> sentinel.refuse(true));
+
+        network.cut();
+
+        assertThatThrownBy(() -> locks.acquire("key", LocksFixture.IMPATIENT).block(Await.PATIENCE))
+                .isInstanceOf(LockUnavailableException.class);
+        sentinels.forEach(sentinel -> sentinel.refuse(false));
+        Deployment.awaitLock(locks, "later");
+        assertStrayIsUnused();
     }
 
     @Test

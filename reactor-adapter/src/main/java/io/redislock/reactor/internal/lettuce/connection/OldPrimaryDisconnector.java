@@ -118,7 +118,9 @@ final class OldPrimaryDisconnector {
 
     private Mono<?> pollSentinel(int index, SentinelConnection sentinel) {
         return sentinel.queryPrimaryState().flatMap(report -> {
-            votes.put(endpoint.uri.getSentinels().get(index), report);
+            RedisURI address = endpoint.uri.getSentinels().get(index);
+            votes.setAnswersPolls(address, true);
+            votes.put(address, report);
             votes.warnOfLastingDisagreement();
             long epoch = report.epoch();
             Decision decision = detector.evaluateSentinelEpoch(index, epoch, connectedPrimaryAddress(),
@@ -197,10 +199,11 @@ final class OldPrimaryDisconnector {
          * be just a quick restart of the Sentinel.
          */
         private Duration onPollFailed(Throwable failure) {
+            votes.setAnswersPolls(address, false);
             if (RedisErrorKind.of(failure).isUnsupportedOrDenied()) {
                 return RETRY_DELAY_AFTER_REJECTION;
             }
-            votes.remove(address);
+            votes.onQueryFailed(address);
             String name = RedisEndpointConnector.displayNameOf(address);
             if (retryPause.hasLastTryFailed() && !clientShutDown.getAsBoolean() && warningLimit.tryAcquire(name)) {
                 warned = true;

@@ -39,7 +39,8 @@ final class PrimaryCheck {
     static final class ReplicaException extends RedisConnectionException {
 
         ReplicaException(RedisURI uri) {
-            super(RedisEndpointConnector.displayNameOf(uri) + " is a replica");
+            super(RedisEndpointConnector.displayNameOf(uri) + " is a replica"
+                    + (uri.getSentinels().isEmpty() ? "" : " now, although the Sentinels still name it"));
         }
     }
 
@@ -60,8 +61,10 @@ final class PrimaryCheck {
     /** Emits a connection to a server that may be used, or fails. Must not be cancelled. */
     Mono<StatefulRedisConnection<String, String>> open(Duration limit,
             Function<RedisURI, Mono<StatefulRedisConnection<String, String>>> connect) {
+        // A short timeout in the URI must not leave the choice to the nearest Sentinel.
+        Duration surveyLimit = AdaptiveConnectTimeout.atLeastMinTimeout(limit);
         // Lettuce gets only the winners, or it would turn to the others when those fail.
-        return FirstConnect.step(survey.chooseSentinels(limit)).flatMap(choice ->
+        return FirstConnect.step(survey.chooseSentinels(surveyLimit)).flatMap(choice ->
                 rejectReplica(connect.apply(RedisEndpointConnector.copyUri(uri, choice.sentinels(), limit)), limit)
                         .doOnNext(connection -> passed.put(connection, Optional.ofNullable(choice.report()))));
     }

@@ -24,7 +24,7 @@ final class SentinelSurvey {
 
     /** The extra time for slow Sentinels once enough have replied. */
     private static final Duration GRACE_PERIOD = Duration.ofMillis(250);
-    /** How long a majority is awaited before a Sentinel is believed that knows of no other. */
+    /** How long a majority is awaited before a new primary is accepted from a Sentinel that knows of no other. */
     private static final Duration WAIT_FOR_SECOND_OPINION = Duration.ofSeconds(2);
 
     final SentinelVotes votes;
@@ -54,7 +54,8 @@ final class SentinelSurvey {
         // If most Sentinels hang, waiting for a majority would last until their queries time out. The grace period
         // therefore also starts at the reply of the first one whose query does not fail, beginning with those that
         // were believed so far.
-        Mono<?> firstInOrder = Flux.concat(replies).next().filter(reply -> reply.report().peers() == 0)
+        Mono<?> firstInOrder = Flux.concat(replies).next().map(Reply::report)
+                .filter(report -> report.peers() == 0 && lastChosen.filter(report::agreesWith).isEmpty())
                 .flatMap(alone -> TimeSource.SYSTEM.delay(WAIT_FOR_SECOND_OPINION));
         return Mono.firstWithSignal(majority, firstInOrder)
                 .then(MultiServerReplyCollector.collectWithGracePeriod(replies, GRACE_PERIOD,
@@ -95,7 +96,7 @@ final class SentinelSurvey {
                                 denied -> open.queryAnnouncedAddress()))
                 .single()
                 .doOnNext(report -> votes.put(sentinel, report))
-                .doOnError(failure -> votes.remove(sentinel))
+                .doOnError(failure -> votes.onQueryFailed(sentinel))
                 .map(report -> new Reply(sentinel, report));
     }
 }

@@ -7,10 +7,12 @@ import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.Comparator;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -18,7 +20,8 @@ import org.jspecify.annotations.Nullable;
  * The latest report of each Sentinel, and which of them to believe: the highest epoch, and then the most votes. A tie
  * goes to the Sentinel with more peers, because one that has restarted with a primary of its own has none.
  *
- * <p>A Sentinel loses its vote when a query fails. Otherwise a dead one would outvote those that were set up anew.
+ * <p>A Sentinel loses its vote when a query fails. Otherwise a dead one would outvote those that were set up anew. One
+ * that still answers its polls keeps it, even if a new connection to it fails, as it does when DNS is down.
  */
 final class SentinelVotes {
 
@@ -37,6 +40,8 @@ final class SentinelVotes {
     private final TimeSource time;
     @GuardedBy("this")
     private final Map<RedisURI, SentinelReport> reports = new LinkedHashMap<>();
+    @GuardedBy("this")
+    private final Set<RedisURI> answeringPolls = new HashSet<>();
     /** This is {@code null} while the Sentinels agree. */
     @GuardedBy("this")
     private @Nullable Long nextWarningNanos;
@@ -50,8 +55,18 @@ final class SentinelVotes {
         reports.put(sentinel, report);
     }
 
-    synchronized void remove(RedisURI sentinel) {
-        reports.remove(sentinel);
+    synchronized void setAnswersPolls(RedisURI sentinel, boolean answers) {
+        if (answers) {
+            answeringPolls.add(sentinel);
+        } else {
+            answeringPolls.remove(sentinel);
+        }
+    }
+
+    synchronized void onQueryFailed(RedisURI sentinel) {
+        if (!answeringPolls.contains(sentinel)) {
+            reports.remove(sentinel);
+        }
     }
 
     /** Keeps the order of the Sentinels, and prefers the earliest among equals. */
@@ -87,8 +102,8 @@ final class SentinelVotes {
         } else if (now - nextWarningNanos >= 0) {
             nextWarningNanos = now + WARNING_INTERVAL.toNanos();
             LOG.warn("The Sentinels name different primaries: {}. The locks follow the highest epoch, and then the "
-                    + "majority, but a process that reaches only the other Sentinels can acquire a lock that is held. "
-                    + "Make all Sentinels monitor the same primary",
+                    + "majority. In a tie, or if a process reaches only the other Sentinels, a lock can have two "
+                    + "holders. Unless these are names of one server, make all Sentinels monitor the same primary",
                     reports.entrySet().stream().map(SentinelVotes::describe).collect(Collectors.joining(", ")));
         }
     }
