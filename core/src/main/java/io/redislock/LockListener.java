@@ -68,7 +68,7 @@ public interface LockListener {
     }
 
     /**
-     * Redis did not answer or answered with an error, or the locks were closed.
+     * Redis did not answer or answered with an error, too many calls were pending, or the locks were closed.
      *
      * @param name {@link LockOptions#name(String)}
      * @param key the key as the caller gave it

@@ -3,8 +3,8 @@ package io.redislock;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Redis could not be reached, did not answer in time, or answered with an error; or the locks were closed. Whether the
- * lock is free is not known, so the caller should not do the work.
+ * Redis could not be reached, did not answer in time, or answered with an error; or too many calls were pending in this
+ * process, or the locks were closed. Whether the lock is free is not known, so the caller should not do the work.
  *
  * @serial exclude
  */

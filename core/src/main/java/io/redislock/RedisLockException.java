@@ -11,8 +11,9 @@ import org.jspecify.annotations.Nullable;
  * The base of all errors that concern a lock, with its key.
  *
  * <p>The subclasses are the outcomes that callers treat differently: another owner holds the lock
- * ({@link LockNotAcquiredException}), Redis did not answer ({@link LockUnavailableException}), or the lock was lost
- * while it was held ({@link LockLostException}). Others may be added, so a {@code switch} needs a {@code default}.
+ * ({@link LockNotAcquiredException}), Redis failed or could not be asked, as when too many calls are pending
+ * ({@link LockUnavailableException}), or the lock was lost while it was held ({@link LockLostException}). Others may be
+ * added, so a {@code switch} needs a {@code default}.
  *
  * @serial exclude
  */

@@ -41,7 +41,7 @@ import reactor.core.publisher.Mono;
  *
  * <p>Replies arrive on Lettuce's event loop, as those of {@link ReactiveRedisLocks} do.
  *
- * <p>Methods may be added. A test that implements this interface then needs them too.
+ * <p>Methods that are added to this interface have default bodies.
  */
 public interface FencedWrites {
 
@@ -96,8 +96,9 @@ public interface FencedWrites {
      * Sets the key, whatever it held, and removes an expiry that it had.
      *
      * <p>Emits true when done, false when a greater token was accepted for this key before; nothing is changed then.
-     * Never empty. Fails with {@link io.redislock.LockUnavailableException} when Redis did not answer within 2 seconds,
-     * or answered with an error.
+     * Never empty. Fails with {@link io.redislock.LockUnavailableException} when Redis did not answer in time, or
+     * answered with an error. The limit is 2 seconds, or the timeout of the Redis URI if that is longer. A timeout of
+     * exactly 60 seconds is Lettuce's default, and counts as not set.
      *
      * @param key not empty, with the same bounds as the key of a lock
      * @param value may be empty

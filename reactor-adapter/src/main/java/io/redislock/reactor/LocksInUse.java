@@ -7,7 +7,7 @@ import java.util.OptionalLong;
 
 /**
  * What a process held and waited for at one moment, as {@link ReactiveRedisLocks#inUse()} saw it. It has no owner
- * values, so it can be shown. These records may get more components, so applications should only read them.
+ * values, so it can be shown.
  *
  * @param held the locks that it held, but for those of {@link ReactiveRedisLocks#take}
  * @param waiting the keys that callers waited for

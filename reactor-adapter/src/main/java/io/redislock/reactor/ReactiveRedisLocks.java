@@ -36,7 +36,8 @@ import reactor.core.scheduler.Scheduler;
  *
  * <p><b>Errors.</b> Bad arguments are refused by an exception thrown from the call itself. Everything else is a signal.
  * A busy lock is an everyday outcome: false, empty, or {@link io.redislock.LockNotAcquiredException}, as each method
- * says. {@link io.redislock.LockUnavailableException} means that Redis did not answer. Work under a lock that was lost
+ * says. {@link io.redislock.LockUnavailableException} means that Redis failed or did not answer, that {@linkplain
+ * Builder#maxPending(int) too many calls} were pending, or that the locks were closed. Work under a lock that was lost
  * fails with {@link io.redislock.LockLostException}. To skip or fall back, test the error with
  * {@link io.redislock.RedisLockException#busy()} or {@link io.redislock.RedisLockException#unavailable()}.
  *
@@ -344,12 +345,15 @@ public interface ReactiveRedisLocks {
      * <p>Emits what the work emits, once {@link RedisLock#release()} has emitted. Empty when the work is. Fails with
      * <ul>
      * <li>the work's own error, also if the release has a problem;
-     * <li>{@link io.redislock.LockNotAcquiredException} when the lock stayed busy; the work is not called;
-     * <li>{@link io.redislock.LockUnavailableException} when Redis did not answer; the work is not called;
+     * <li>{@link io.redislock.LockNotAcquiredException} when the lock stayed busy;
+     * <li>{@link io.redislock.LockUnavailableException} when Redis failed or did not answer, too many calls were
+     * pending, or the locks were closed;
      * <li>{@link io.redislock.LockLostException} when the lock was lost: the work is cancelled. Also when the work has
      * succeeded and the release then finds that the key was gone or another owner's before its time.
      * </ul>
-     * A release without an answer does not change the result.
+     * A release without an answer does not change the result. A lock inside the work fails with the same classes, so
+     * use {@link io.redislock.RedisLockException#busy()} and {@link io.redislock.RedisLockException#unavailable()},
+     * which match only if the work was not called.
      *
      * <p>Cancelling, by {@code timeout} for instance, ends the wait, or cancels the work and releases. Reactor does
      * not signal when cancelled work has stopped. So the next holder can overlap with the cancel clean-up of an inner

@@ -134,7 +134,8 @@ public interface RedisLock {
     /**
      * {@return the number that a destination compares to refuse a late write} It is greater than that of every earlier
      * holder of this key, under the conditions of {@link io.redislock.LockOptions#fenced()}, and never changes, not
-     * even when the lease is renewed or extended. Empty without that option.
+     * even when the lease is renewed or extended. Empty without that option, except that a leader has a token whenever
+     * one can be issued.
      *
      * @see FencedWrites
      */
@@ -171,8 +172,9 @@ public interface RedisLock {
     Mono<Boolean> extend(Duration expiry);
 
     /**
-     * Releases the lock: deletes the key if it still holds this handle's value. Before the end of
-     * {@link io.redislock.LockOptions#holdAtLeast(Duration)} it sets the key's expiry to that moment instead.
+     * Releases the lock: deletes the key if it still holds this handle's value. If
+     * {@link io.redislock.LockOptions#holdAtLeast(Duration)} or {@link io.redislock.LockOptions#holdAfter(Duration)}
+     * keeps the key for longer, it sets the key's expiry to the end of that minimum hold instead.
      *
      * <pre>
      *   first subscription ---- sent --------- deleted --> true
@@ -180,11 +182,11 @@ public interface RedisLock {
      *   no answer          ---- commandTimeout --> false, and the release goes on in the background
      * </pre>
      *
-     * <p>Emits true when the server confirmed that this handle's key was deleted. Emits false when the key was gone or
-     * another owner's, or when that is not certain because the reply was lost. Also emits false when Redis did not
-     * answer within {@link io.redislock.LockOptions#commandTimeout(Duration)}; the release is then repeated in the
-     * background until the key would have expired anyway. Never empty, and never fails, so it fits {@code usingWhen}:
-     * an error there would replace the result of finished work.
+     * <p>Emits true when the server confirmed the release, even if a minimum hold keeps the key. Emits false when the
+     * key was gone or another owner's, or when that is not certain because the reply was lost. Also emits false when
+     * Redis did not answer within {@link io.redislock.LockOptions#commandTimeout(Duration)}; the release is then
+     * repeated in the background until the key would have expired anyway. Never empty, and never fails, so it fits
+     * {@code usingWhen}: an error there would replace the result of finished work.
      *
      * <p>Nothing is sent before the first subscription, and cancelling does not stop it. {@link #isAcquired()} is false
      * from the subscription on.

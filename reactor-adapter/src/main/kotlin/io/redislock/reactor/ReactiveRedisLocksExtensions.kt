@@ -49,8 +49,12 @@ public suspend fun <T> ReactiveRedisLocks.withLockAndAwait(
  * block has succeeded and the release then finds that the key was gone or another owner's before its time. A block that
  * ignores its cancellation runs on: check [RedisLock.isAcquired] before a step that matters.
  *
- * @throws LockNotAcquiredException when the lock stayed busy; the block was not called
- * @throws io.redislock.LockUnavailableException when Redis did not answer; the block was not called
+ * A lock inside the block throws the same classes as this call, so test [isLockBusy] and [isLockUnavailable], which are
+ * true only if the block was not called.
+ *
+ * @throws LockNotAcquiredException when the lock stayed busy
+ * @throws io.redislock.LockUnavailableException when Redis failed or did not answer, too many calls were pending, or
+ * the locks were closed
  * @throws io.redislock.LockLostException when the lock was lost
  */
 public suspend fun <T> ReactiveRedisLocks.withLockAndAwait(

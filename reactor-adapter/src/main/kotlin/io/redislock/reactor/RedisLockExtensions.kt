@@ -21,9 +21,9 @@ public suspend fun currentRedisLock(): RedisLock? = RedisLock.current(currentCor
 public suspend fun RedisLock.extendAndAwait(expiry: Duration): Boolean = extend(expiry).awaitValue() == true
 
 /**
- * The variant of [RedisLock.release] for coroutines: whether this holder's key was deleted. Never fails, and releasing
- * again gives the first outcome. It fits `finally`, because a cancelled coroutine sends it and waits for the answer
- * too, for one command timeout at most.
+ * The variant of [RedisLock.release] for coroutines: whether the server confirmed the release, even if a minimum hold
+ * keeps the key. Never fails, and releasing again gives the first outcome. It fits `finally`, because a cancelled
+ * coroutine sends it and waits for the answer too, for one command timeout at most.
  */
 public suspend fun RedisLock.releaseAndAwait(): Boolean = release().awaitDespiteCancel() == true
 

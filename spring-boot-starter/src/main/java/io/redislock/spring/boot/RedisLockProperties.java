@@ -17,7 +17,7 @@ import reactor.core.scheduler.Schedulers;
  * The properties under {@code redislock}. Those that are not set have the library's defaults. For editors these are
  * repeated in {@code additional-spring-configuration-metadata.json}, and a test compares the two.
  *
- * @param enabled Whether there is a ReactiveRedisLocks bean.
+ * @param enabled Whether there is a ReactiveRedisLocks bean. If false, Locked methods run without a lock.
  * @param inMemory Whether the locks are InMemoryLocks, which do not exclude other processes. For tests only.
  * @param failFast Whether the application fails to start when Redis cannot be reached. Otherwise it starts, and locks
  * are unavailable until Redis is reached.

@@ -1,7 +1,7 @@
 /**
- * The auto-configuration for Spring Boot: makes a {@link io.redislock.reactor.ReactiveRedisLocks} bean from the
- * application's Redis connection, with its properties, meters and health, and puts locks around the methods that are
- * {@link io.redislock.spring.boot.Locked}.
+ * The auto-configuration for Spring Boot: makes a {@link io.redislock.reactor.ReactiveRedisLocks} bean, with its
+ * properties, meters and health, and puts locks around the methods that are {@link io.redislock.spring.boot.Locked}.
+ * The locks use the application's Redis, the server at a URL of their own, or, in tests, memory.
  *
  * <p>Works on Spring Boot 3.5 and 4, whose classes differ. A class that only some versions have is referred to by a
  * string, or in a class of its own behind a condition. How locks work does not belong here.
