@@ -17,8 +17,8 @@ import reactor.core.scheduler.Schedulers
  * What happens in one run of a tree, and the rules that it must keep.
  *
  * Even plain Spring mishandles a cancel that races with a statement, or with the `BEGIN` of a transaction outside a
- * lock, and `spring.md` states that limit. So each cancel is announced first, with [Place.interrupt]. The steps that it
- * will reach are *doomed* from then on, and only wait for it. The cancel is sent when their commands have been
+ * lock, and `transactions.md` states that limit. So each cancel is announced first, with [Place.interrupt]. The steps
+ * that it will reach are *doomed* from then on, and only wait for it. The cancel is sent when their commands have been
  * answered. Finishing work is not doomed by a cancel from outside, but is by a lost lock.
  *
  * Delays only make a fault likely to show. Correct code passes unless a thread stands still for longer than the limits
@@ -143,8 +143,8 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
         }
 
         /**
-         * A lock that was taken inside the transaction is not on this path: `spring.md` says to lock first. It also
-         * says that a lock cannot wait for a cancelled `TransactionalOperator`.
+         * A lock that was taken inside the transaction is not on this path: `transactions.md` says to lock first. It
+         * also says that a lock cannot wait for a cancelled `TransactionalOperator`.
          */
         private fun requireLocksHeld(effect: String) = synchronized(this@CallTreeRun) {
             if (!isLockLost && !(call?.transaction == Demarcation.OPERATOR && isDoomed)) {
