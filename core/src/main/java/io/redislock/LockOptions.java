@@ -218,8 +218,8 @@ public final class LockOptions {
      * Keeps others out for this long after the release, so after work has completed, failed or been cancelled. Nothing
      * waits for it. For a job with a fixed delay between its runs. It is {@link #holdAtLeast(Duration)} counted from
      * the end, and the later of the two counts. Like that, it is ignored by a call that joins a lease, and does not
-     * help if the process dies before the release, or if the key expires, is deleted or is taken over. Both still apply
-     * after a loss as {@link LockLoss#MAX_HOLD_REACHED} or {@link LockLoss#CLOSED}.
+     * help if the process dies before the release, or if the key expires, is deleted or is taken over. Both options
+     * still apply after a loss as {@link LockLoss#MAX_HOLD_REACHED} or {@link LockLoss#CLOSED}.
      *
      * @param holdAfter zero or more; default zero
      * @return a changed copy
