@@ -69,7 +69,7 @@ final class PrimaryCheck {
                         .doOnNext(connection -> passed.put(connection, Optional.ofNullable(choice.report()))));
     }
 
-    /** The same for the server that the Sentinels chose last time. Completes empty if that is unknown. */
+    /** Connects to the server that the Sentinels chose last time. Completes empty if that is unknown. */
     Mono<StatefulRedisConnection<String, String>> openLastChosen(Duration limit,
             Function<RedisURI, Mono<StatefulRedisConnection<String, String>>> connect) {
         return Mono.justOrEmpty(survey.lastPrimaryUriWithTimeout(limit))

@@ -60,7 +60,7 @@ public final class RedisEndpointConnector {
         return new RedisEndpointConnector(client, uri, connectTimeout, check, true);
     }
 
-    /** Also accepts a primary that rejects writes at present. */
+    /** Connects to a primary, even one that rejects writes at present. */
     Mono<StatefulRedisConnection<String, String>> connectWithoutWriteProbe() {
         return closeIfCancelled(() -> check.open(uri.getTimeout(), this::openConnection));
     }
