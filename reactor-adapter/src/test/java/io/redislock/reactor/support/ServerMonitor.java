@@ -16,7 +16,7 @@ import java.util.regex.Pattern;
 
 /**
  * The commands that clients send to a server, in the order in which it runs them, by its own account (MONITOR). What
- * scripts call is left out. For a server without a password.
+ * scripts call is left out, unless it is asked for. For a server without a password.
  */
 public final class ServerMonitor implements AutoCloseable {
 
@@ -28,11 +28,14 @@ public final class ServerMonitor implements AutoCloseable {
 
     private final Socket socket;
     private final BiConsumer<Long, List<String>> commands;
+    private final boolean withScripts;
     private final Thread reader;
     private volatile String lastEcho = "";
     private volatile Throwable failure;
 
-    private ServerMonitor(Socket socket, BufferedReader lines, BiConsumer<Long, List<String>> commands) {
+    private ServerMonitor(Socket socket, BufferedReader lines, BiConsumer<Long, List<String>> commands,
+            boolean withScripts) {
+        this.withScripts = withScripts;
         this.socket = socket;
         this.commands = commands;
         this.reader = new Thread(() -> read(lines), "monitor");
@@ -45,6 +48,15 @@ public final class ServerMonitor implements AutoCloseable {
      * @param commands told, on one thread, the server's time in microseconds and the arguments, escaped as in MONITOR
      */
     public static ServerMonitor of(RedisServer server, BiConsumer<Long, List<String>> commands) {
+        return open(server, commands, false);
+    }
+
+    public static ServerMonitor withScripts(RedisServer server, BiConsumer<Long, List<String>> commands) {
+        return open(server, commands, true);
+    }
+
+    private static ServerMonitor open(RedisServer server, BiConsumer<Long, List<String>> commands,
+            boolean withScripts) {
         try {
             Socket socket = new Socket(server.host(), server.port());
             socket.getOutputStream().write("MONITOR\r\n".getBytes(StandardCharsets.US_ASCII));
@@ -55,7 +67,7 @@ public final class ServerMonitor implements AutoCloseable {
                 socket.close();
                 throw new IllegalStateException("MONITOR was answered with " + answer);
             }
-            ServerMonitor monitor = new ServerMonitor(socket, lines, commands);
+            ServerMonitor monitor = new ServerMonitor(socket, lines, commands, withScripts);
             monitor.reader.start();
             return monitor;
         } catch (IOException failed) {
@@ -75,7 +87,7 @@ public final class ServerMonitor implements AutoCloseable {
         try {
             for (String line = lines.readLine(); line != null; line = lines.readLine()) {
                 Matcher parts = LINE.matcher(line);
-                if (parts.matches() && !parts.group(3).equals(SCRIPT)) {
+                if (parts.matches() && (withScripts || !parts.group(3).equals(SCRIPT))) {
                     List<String> command = arguments(parts.group(4));
                     commands.accept(Long.parseLong(parts.group(1) + parts.group(2)), command);
                     if (command.get(0).equalsIgnoreCase("ECHO")) {

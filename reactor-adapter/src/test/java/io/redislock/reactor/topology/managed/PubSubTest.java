@@ -18,6 +18,7 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.Deployment;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.reactor.support.LongWait;
+import io.redislock.reactor.support.ServerMonitor;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.FaultProxy;
@@ -27,6 +28,8 @@ import io.redislock.testsupport.ReplicatedRedis;
 import io.redislock.testsupport.Sentinels;
 import java.time.Duration;
 import java.util.List;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
@@ -235,6 +238,28 @@ class PubSubTest {
         EmbeddedRedis promoted = cluster.failover(cluster.masterOf(KEY));
 
         assertWoken(promoted, held, waiter, wait);
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void releaseIsPublishedWhileTheConnectionToANewMasterOpens(ProtocolVersion protocol) {
+        RedisCluster cluster = deployment.closeAfterTest(RedisCluster.start(1, 1, ACL_WITHOUT_TRACKING));
+        ReactiveRedisLocks holder = locks(cluster, protocol);
+        holder.take(KEY, "owner", LongWait.HOUR).block(Await.PATIENCE);
+        EmbeddedRedis promoted = cluster.failover(cluster.masterOf(KEY));
+        Queue<String> commands = new ConcurrentLinkedQueue<>();
+        ServerMonitor monitor = deployment.closeAfterTest(
+                ServerMonitor.withScripts(promoted, (time, command) -> commands.add(String.join(" ", command))));
+        promoted.pause();
+        holder.query(KEY).subscribe();
+        Await.until("it is redirected", () -> holder.notifications().equals("polling (still connecting)"));
+
+        var released = holder.release(KEY, "owner").toFuture();
+        promoted.resume();
+
+        assertThat(released).succeedsWithin(Await.PATIENCE).isEqualTo(true);
+        monitor.awaitEcho(deployment.adminConnection(promoted).echo("done"));
+        assertThat(commands).anyMatch(command -> command.startsWith("SPUBLISH redislock:" + KEY));
     }
 
     @ParameterizedTest

@@ -148,7 +148,10 @@ public final class ClusterConnections implements Connections {
         Mono<StatefulRedisConnection<String, String>> subscribing = TimeSource.SYSTEM.delay(SLOTS_CHECK).repeat()
                 .startWith(0L).filter(tick -> slots.masterAddresses().contains(address)).next()
                 .flatMap(tick -> connecting.apply(nodes.endpointAt(address).forPubSub()));
-        server.track(to, keys, new PubSubFallbackWaiterNotifier(subscribing, true, unusedKey, to, keys));
+        PubSubFallbackWaiterNotifier fallback =
+                new PubSubFallbackWaiterNotifier(subscribing, true, unusedKey, to, keys);
+        connections.values().forEach(other -> Optional.ofNullable(other.pubSub()).ifPresent(fallback::publishLike));
+        server.track(to, keys, fallback);
     }
 
     // ---- where a slot is ------------------------------------------------------------------------------------------

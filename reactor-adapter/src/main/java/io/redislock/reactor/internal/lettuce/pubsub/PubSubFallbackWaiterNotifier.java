@@ -73,6 +73,17 @@ public final class PubSubFallbackWaiterNotifier {
         this.isKeyOnServer = isKeyOnServer;
     }
 
+    /**
+     * Publishes as this process does on another node of the Cluster, until the main connection has shown what this node
+     * supports. The releases that wait for that connection would otherwise wake nobody.
+     */
+    public void publishLike(PubSubFallbackWaiterNotifier otherNode) {
+        if (otherNode.publishing) {
+            dialect = otherNode.dialect;
+            publishing = true;
+        }
+    }
+
     /** Keeps a Pub/Sub connection open until the main connection's session ends. */
     public void start(String whyUntracked, RedisReactiveCommands<String, String> mainCommands,
             Mono<Void> sessionEnded) {
