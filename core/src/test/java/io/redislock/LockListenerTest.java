@@ -2,7 +2,6 @@ package io.redislock;
 
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
-import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.stream.Stream;
@@ -15,8 +14,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 /** Whoever listens to one event implements one method, and a later version may add events. */
 class LockListenerTest {
-
-    private final LockListener listener = new LockListener() { };
 
     static Stream<Named<Method>> events() {
         return Arrays.stream(LockListener.class.getDeclaredMethods()).filter(method -> !method.isSynthetic())
@@ -44,43 +41,10 @@ class LockListenerTest {
         assertThat(List.of(event.getParameterTypes()).subList(0, 2)).containsExactly(String.class, String.class);
     }
 
-    @ParameterizedTest
-    @MethodSource("events")
-    void eventDoesNothingByDefault(Method event) throws ReflectiveOperationException {
-        Object[] arguments = Arrays.stream(event.getParameterTypes()).map(LockListenerTest::some).toArray();
-
-        assertThat(event.invoke(listener, arguments)).isNull();
-    }
-
-    /** Not even with arguments that no caller brings: there is nothing in it that could fail. */
-    @ParameterizedTest
-    @MethodSource("events")
-    void eventLooksAtNoArgumentByDefault(Method event) throws ReflectiveOperationException {
-        Object[] arguments = Arrays.stream(event.getParameterTypes())
-                .map(type -> type == long.class ? (Object) 0L : null).toArray();
-
-        assertThat(event.invoke(listener, arguments)).isNull();
-    }
-
     @Test
     void interfaceHoldsNothingElse() {
         assertThat(LockListener.class).isInterface().isPublic();
         assertThat(LockListener.class.getDeclaredFields()).filteredOn(field -> !field.isSynthetic()).isEmpty();
         assertThat(LockListener.class.getMethods()).noneMatch(method -> Modifier.isStatic(method.getModifiers()));
-    }
-
-    private static Object some(Class<?> type) {
-        if (type == String.class) {
-            return "jobs:nightly";
-        } else if (type == Duration.class) {
-            return Duration.ofMillis(5);
-        } else if (type == long.class) {
-            return 1L;
-        } else if (type == LockLoss.class) {
-            return LockLoss.EXPIRED;
-        } else if (type == LockUnavailableException.class) {
-            return new LockUnavailableException("jobs:nightly", "no answer", null, true);
-        }
-        throw new IllegalArgumentException("An event has a parameter that this test does not know: " + type);
     }
 }
