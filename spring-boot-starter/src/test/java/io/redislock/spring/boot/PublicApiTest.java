@@ -7,6 +7,7 @@ import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import java.util.spi.ToolProvider;
@@ -23,16 +24,30 @@ import org.junit.jupiter.params.provider.ValueSource;
 class PublicApiTest {
 
     private static final Pattern PUBLIC_CLASS = Pattern.compile("^public .*?^}\\R", Pattern.MULTILINE | Pattern.DOTALL);
+    private static final String KOTLIN_CLASS = "ExtensionsKt {";
 
     @ParameterizedTest
     @ValueSource(strings = {"core", "reactor-adapter", "test-locks", "spring-boot-starter"})
     void apiIsTheListedOne(String module) throws IOException {
         Path folder = Path.of("..", module);
-        Path api = Files.writeString(folder.resolve("target/api.txt"), publicClasses(folder.resolve("target/classes")));
+        String compiled = publicClasses(folder.resolve("target/classes"));
+        String listed = Files.readString(folder.resolve("api.txt"));
+        if (listed.contains(KOTLIN_CLASS) && "none".equals(System.getProperty("kotlin.phase"))) {
+            assertThat(javaClassesIn(compiled))
+                    .as("If this change of the public API is meant, run this test without -Dkotlin.phase=none")
+                    .containsExactlyElementsOf(javaClassesIn(listed));
+            return;
+        }
+        Path api = Files.writeString(folder.resolve("target/api.txt"), compiled);
 
         assertThat(api)
                 .as("If this change of the public API is meant: cp %1$s/target/api.txt %1$s/api.txt", module)
                 .hasSameTextualContentAs(folder.resolve("api.txt"));
+    }
+
+    private static List<String> javaClassesIn(String api) {
+        return PUBLIC_CLASS.matcher(api).results().map(MatchResult::group)
+                .filter(type -> !type.contains(KOTLIN_CLASS)).flatMap(String::lines).toList();
     }
 
     /** As javap prints them. It needs none of the libraries to which they refer. */
