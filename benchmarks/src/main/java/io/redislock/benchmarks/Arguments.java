@@ -20,7 +20,7 @@ sealed interface Arguments {
     String USAGE = """
             usage: benchmarks.jar SUITE [--redis URI] [--json FILE] [--seconds N] [--release FOLDER] [--only PART]..
                    benchmarks.jar report FILE.. [--out FOLDER]
-            SUITE is one of:
+            SUITE is one of the following. Its setup comes on top of the measuring time, and can take minutes.
             """;
 
     /**
@@ -43,7 +43,12 @@ sealed interface Arguments {
      */
     record MakeReport(List<Path> results, Path folder) implements Arguments {}
 
+    record Help() implements Arguments {}
+
     static Arguments of(String... words) {
+        if (Arrays.stream(words).anyMatch(word -> word.equals("--help") || word.equals("-h"))) {
+            return new Help();
+        }
         if (words.length == 0) {
             throw new UsageException("which suite?");
         }

@@ -14,6 +14,9 @@ import io.redislock.benchmarks.suites.Bench;
 import io.redislock.benchmarks.suites.Suite;
 import io.redislock.benchmarks.suites.Suites;
 import io.redislock.testsupport.EmbeddedRedis;
+import java.time.Duration;
+import java.util.Set;
+import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
 /** The program: runs suites, or makes a report of what they measured. */
@@ -50,6 +53,8 @@ public final class Benchmarks {
                 new Report(make.results().stream().map(ResultFile::read).toList()).write(make.folder());
                 progress.println("wrote " + make.folder().resolve(Report.TABLE) + " and "
                         + make.folder().resolve(Report.CHART));
+            } else {
+                out.println(Arguments.USAGE + Suites.list());
             }
             return 0;
         } catch (UsageException misused) {
@@ -76,14 +81,21 @@ public final class Benchmarks {
         }
         progress.println("Redis " + environment.redis() + ", " + environment.jvm() + ", " + environment.cpus()
                 + " processors");
+        Set<String> shortened = new TreeSet<>();
         for (Suite suite : run.suites()) {
             @Nullable Integer wish = run.seconds();
-            int seconds = wish == null ? suite.usualSeconds() : wish;
-            progress.println(suite.name() + ": " + suite.description() + " (about " + seconds + " s)");
+            int seconds = wish == null ? suite.usualSeconds() : Math.max(wish, suite.minimumSeconds());
+            if (seconds < suite.usualSeconds()) {
+                shortened.add(suite.name());
+            }
+            progress.println(suite.name() + ": " + suite.description() + " (" + seconds + " s, plus setup)");
+            long startNanos = System.nanoTime();
             suite.run(new Bench(redis, seconds, results, run.release()));
+            progress.println(suite.name() + " took " + Duration.ofNanos(System.nanoTime() - startNanos).toSeconds()
+                    + " s");
             // After each suite, so that a long run that is broken off leaves what it has.
             if (run.json() != null) {
-                new ResultFile(environment, results.rows()).write(run.json());
+                new ResultFile(environment, results.rows(), shortened).write(run.json());
             }
         }
     }

@@ -35,7 +35,7 @@ class BenchmarksTest {
         assertThat(out.toString(StandardCharsets.UTF_8)).contains("p99");
 
         assertThat(benchmarks.run("report", json.toString(), "--out", folder.toString())).isZero();
-        assertThat(folder.resolve("performance.md")).content().contains("## wakeup", "p50, 1 waiter");
+        assertThat(folder.resolve("performance.md")).content().contains("## wakeup", "p50, 1 waiter", "was shortened");
         assertThat(folder.resolve("performance.svg")).exists();
     }
 
@@ -126,6 +126,15 @@ class BenchmarksTest {
 
         assertThat(out.toString(StandardCharsets.UTF_8))
                 .contains("peak", "during, maxPending", "during, default", " 0 of 100");
+    }
+
+    @Test
+    void helpPrintsTheUsageAndRunsNothing() {
+        assertThat(benchmarks.run("--help")).isZero();
+        assertThat(benchmarks.run("failover", "-h")).isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8)).startsWith("usage:").contains("uncontended");
+        assertThat(progress.size()).isZero();
     }
 
     @Test

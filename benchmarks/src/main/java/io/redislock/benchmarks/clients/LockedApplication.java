@@ -15,7 +15,7 @@ public class LockedApplication {
     /** Starts it with these properties, and otherwise with the defaults. */
     public static ConfigurableApplicationContext start(String redis, String... properties) {
         return new SpringApplicationBuilder(LockedApplication.class).web(WebApplicationType.NONE)
-                .bannerMode(Banner.Mode.OFF).registerShutdownHook(false)
+                .bannerMode(Banner.Mode.OFF).registerShutdownHook(false).initializers(FixtureProperties::hideFrom)
                 .properties("spring.data.redis.url=" + redis).properties(properties).run();
     }
 

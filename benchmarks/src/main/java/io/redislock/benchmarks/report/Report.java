@@ -9,9 +9,12 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Collections;
+import java.util.IdentityHashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.stream.Collectors;
 
 /** A Markdown table and an SVG chart of what was measured. */
@@ -19,9 +22,12 @@ public final class Report {
 
     public static final String TABLE = "performance.md";
     public static final String CHART = "performance.svg";
+    private static final String SHORTENED_NOTICE =
+            "\n**This run was shortened with `--seconds`.** It warmed up less, which can double a ratio.\n";
 
     private final Environment environment;
     private final List<Row> rows;
+    private final Set<Row> shortened = Collections.newSetFromMap(new IdentityHashMap<>());
 
     /** @param files of one machine; where two have the same row, the later one counts */
     public Report(List<ResultFile> files) {
@@ -35,6 +41,9 @@ public final class Report {
             file.rows().forEach(row -> {
                 latest.removeIf(old -> old.library().equals(row.library()) && old.comparesWith(row));
                 latest.add(row);
+                if (file.shortened().contains(row.suite())) {
+                    shortened.add(row);
+                }
             });
         }
         this.rows = List.copyOf(latest);
@@ -53,7 +62,8 @@ public final class Report {
 
                 """.formatted(server, environment.cpus(), environment.os(), environment.jvm(),
                 environment.versions().getOrDefault("commit", "unknown"));
-        return suites.values().stream().map(suite -> new MarkdownTable(environment, suite).text())
+        return suites.values().stream().map(suite -> new MarkdownTable(environment, suite).text()
+                        + (suite.stream().anyMatch(shortened::contains) ? SHORTENED_NOTICE : ""))
                 .collect(Collectors.joining("\n", head, ""));
     }
 

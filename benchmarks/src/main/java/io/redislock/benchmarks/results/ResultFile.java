@@ -15,6 +15,8 @@ import com.fasterxml.jackson.databind.JsonNode;
 import com.fasterxml.jackson.databind.json.JsonMapper;
 import com.fasterxml.jackson.databind.node.ObjectNode;
 import io.redislock.benchmarks.UsageException;
+import java.util.Set;
+import java.util.TreeSet;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -22,10 +24,15 @@ import org.jspecify.annotations.Nullable;
  *
  * @param environment on what
  * @param rows with their ratios
+ * @param shortened the suites that measured for less than their usual time
  */
-public record ResultFile(Environment environment, List<Row> rows) {
+public record ResultFile(Environment environment, List<Row> rows, Set<String> shortened) {
 
     private static final JsonMapper JSON = new JsonMapper();
+
+    public ResultFile(Environment environment, List<Row> rows) {
+        this(environment, rows, Set.of());
+    }
 
     public void write(Path file) {
         try {
@@ -60,6 +67,7 @@ public record ResultFile(Environment environment, List<Row> rows) {
         where.put("cpus", environment.cpus());
         ObjectNode versions = where.putObject("versions");
         environment.versions().forEach(versions::put);
+        shortened.forEach(suite -> root.withArrayProperty("shortened").add(suite));
         rows.forEach(row -> root.withArrayProperty("rows").add(toNode(row)));
         return JSON.writerWithDefaultPrettyPrinter().writeValueAsString(root);
     }
@@ -102,11 +110,13 @@ public record ResultFile(Environment environment, List<Row> rows) {
         where.required("versions").properties().forEach(each -> versions.put(each.getKey(), each.getValue().asText()));
         List<Row> rows = new ArrayList<>();
         root.required("rows").forEach(node -> rows.add(toRow(node)));
+        Set<String> shortened = new TreeSet<>();
+        root.path("shortened").forEach(suite -> shortened.add(suite.asText()));
         return new ResultFile(
                 new Environment(
                         where.required("redis").asText(), where.required("jvm").asText(),
                         where.required("os").asText(), where.required("cpus").asInt(), versions),
-                rows);
+                rows, shortened);
     }
 
     private static Row toRow(JsonNode node) {

@@ -37,9 +37,14 @@ final class FailoverSuite implements Suite {
     }
 
     @Override
+    public int minimumSeconds() {
+        return SECONDS_OF_ALL;
+    }
+
+    @Override
     public void run(Bench bench) {
         FailoverRound.of(FailoverEvent.DEAD_CONNECTION, Duration.ofSeconds(3)); // warms up
-        int rounds = Math.max(1, bench.seconds() / SECONDS_OF_ALL);
+        int rounds = bench.seconds() / SECONDS_OF_ALL;
         for (FailoverEvent event : FailoverEvent.values()) {
             measure(event, LockOptions.defaults().expiry(), rounds, bench.results());
         }

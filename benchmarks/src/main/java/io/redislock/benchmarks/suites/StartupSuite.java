@@ -1,5 +1,6 @@
 package io.redislock.benchmarks.suites;
 
+import io.redislock.benchmarks.clients.FixtureProperties;
 import io.redislock.benchmarks.clients.LockLibrary;
 import io.redislock.benchmarks.load.Rounds;
 import io.redislock.benchmarks.results.Row;
@@ -52,6 +53,7 @@ final class StartupSuite implements Suite {
             for (int bean = 0; bean < BEANS; bean++) {
                 context.registerBean("bean" + bean, newClass());
             }
+            FixtureProperties.hideFrom(context);
             context.register(RedisLockAutoConfiguration.class);
             if (!audited) {
                 context.addBeanFactoryPostProcessor(beans -> {

@@ -14,6 +14,11 @@ public interface Suite {
     /** How long it measures, in seconds, unless the caller says otherwise. */
     int usualSeconds();
 
+    /** The shortest measuring time that {@code --seconds} can achieve. */
+    default int minimumSeconds() {
+        return 1;
+    }
+
     /** The part of this suite that {@code --only} names. */
     default Suite only(String part) {
         throw new UsageException("the suite " + name() + " does not support --only");

@@ -32,8 +32,9 @@ public final class Suites {
     /** One line for each. */
     public static String list() {
         return SUITES.stream()
-                .map(suite -> "  %-12s %s (about %d s)".formatted(suite.name(), suite.description(),
+                .map(suite -> "  %-12s %s (measures for %d s)".formatted(suite.name(), suite.description(),
                         suite.usualSeconds()))
-                .collect(Collectors.joining("\n")) + "\n  all          one after the other";
+                .collect(Collectors.joining("\n")) + "\n  all          one after the other (measures for %d min)"
+                .formatted(SUITES.stream().mapToInt(Suite::usualSeconds).sum() / 60);
     }
 }
