@@ -38,8 +38,8 @@ class OldLettuceTest {
         assertThatThrownBy(() -> SpringApplication.run(Reports.class, "--spring.main.web-application-type=none",
                 "--redislock.in-memory=false", "--redislock.fail-fast=" + failFast,
                 "--redislock.connection.url=redis://127.0.0.1:" + REDIS.ports().get(0)))
-                .hasMessageContaining("lettuce.version");
+                .hasMessageContaining("declare io.lettuce:lettuce-core:6.6.0.RELEASE");
 
-        assertThat(log).containsPattern("Action:\\s+.*lettuce\\.version");
+        assertThat(log).containsPattern("Action:\\s+.*declare io\\.lettuce:lettuce-core");
     }
 }

@@ -141,8 +141,9 @@ public final class LocksConnection {
             if (cause instanceof LinkageError) {
                 throw new LocksNotStartedException("The locks of reactive-redis-lock cannot use this application's "
                         + "version of Lettuce or of its dependencies: " + cause + ".",
-                        "They need Lettuce 6.6 to 7.x, and Lettuce 7 needs Netty 4.2. Use Spring Boot 3.5.1 or later, "
-                                + "or set lettuce.version to 6.6.0.RELEASE in your build.", failure);
+                        "They need Lettuce 6.6 to 7.x, and Lettuce 7 needs Netty 4.2. See what your build resolves, "
+                                + "with 'mvn dependency:tree' or 'gradle dependencies'. On Netty 4.1, declare "
+                                + "io.lettuce:lettuce-core:6.6.0.RELEASE.", failure);
             }
         }
     }
