@@ -43,6 +43,7 @@
     <redislock.developer/>
     <!-- The time of all entries of the artifacts, so that each build of a version gives the same bytes. -->
     <project.build.outputTimestamp>2026-12-18T00:00:00Z</project.build.outputTimestamp>
+    <flatten.mode>ossrh</flatten.mode>
 
     <maven.compiler.release>17</maven.compiler.release>
     <!-- Editors show the names of parameters, and Spring reads them. -->
@@ -58,6 +59,8 @@
     <kotlin.version>2.5.0</kotlin.version>
     <kotlin-stdlib.version>${kotlin.version}</kotlin-stdlib.version>
     <kotlinx-coroutines.version>1.11.0</kotlinx-coroutines.version>
+    <lettuce.oldest>6.6.0.RELEASE</lettuce.oldest>
+    <reactor.oldest>3.7.0</reactor.oldest>
     <!-- Those of Spring Boot 3.5. The extensions are compiled against them. -->
     <kotlin-stdlib.oldest>1.9.25</kotlin-stdlib.oldest>
     <kotlinx-coroutines.oldest>1.8.1</kotlinx-coroutines.oldest>
@@ -273,6 +276,36 @@
           <artifactId>maven-deploy-plugin</artifactId>
           <version>3.2.0</version>
         </plugin>
+        <plugin>
+          <!--
+            POMs without a parent. Else users would fetch some forty BOMs that only this build needs, and meet a test
+            dependency that is not published. Our BOM would also impose those BOMs' versions on them.
+          -->
+          <groupId>org.codehaus.mojo</groupId>
+          <artifactId>flatten-maven-plugin</artifactId>
+          <version>1.8.0</version>
+          <configuration>
+            <outputDirectory>${project.build.directory}</outputDirectory>
+            <!-- A comment tells Gradle to read the module metadata. -->
+            <keepCommentsInPom>true</keepCommentsInPom>
+            <pomElements>
+              <properties>remove</properties>
+            </pomElements>
+          </configuration>
+          <executions>
+            <execution>
+              <phase>process-resources</phase>
+              <goals>
+                <goal>flatten</goal>
+              </goals>
+            </execution>
+          </executions>
+        </plugin>
+        <plugin>
+          <groupId>org.codehaus.mojo</groupId>
+          <artifactId>build-helper-maven-plugin</artifactId>
+          <version>3.6.2</version>
+        </plugin>
       </plugins>
     </pluginManagement>
   </build>
@@ -400,7 +433,71 @@
       <build>
         <plugins>
           <plugin>
+            <groupId>org.codehaus.mojo</groupId>
+            <artifactId>flatten-maven-plugin</artifactId>
+          </plugin>
+          <plugin>
             <artifactId>maven-source-plugin</artifactId>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+
+    <profile>
+      <!--
+        Gradle takes a version in a POM for a minimum, and would upgrade an application's Lettuce, Reactor and Netty to
+        ours. Its own metadata can accept every supported version, and prefer ours where the application has none.
+        It excludes the Reactor that Lettuce asks for, which would count as a choice of the application.
+        Lower versions in the POMs are no alternative: Maven would downgrade applications to them.
+      -->
+      <id>gradle-metadata</id>
+      <activation>
+        <file>
+          <exists>src/main/gradle/module.json</exists>
+        </file>
+      </activation>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-resources-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>gradle-metadata</id>
+                <phase>prepare-package</phase>
+                <goals>
+                  <goal>copy-resources</goal>
+                </goals>
+                <configuration>
+                  <outputDirectory>${project.build.directory}</outputDirectory>
+                  <resources>
+                    <resource>
+                      <directory>src/main/gradle</directory>
+                      <filtering>true</filtering>
+                    </resource>
+                  </resources>
+                </configuration>
+              </execution>
+            </executions>
+          </plugin>
+          <plugin>
+            <groupId>org.codehaus.mojo</groupId>
+            <artifactId>build-helper-maven-plugin</artifactId>
+            <executions>
+              <execution>
+                <id>gradle-metadata</id>
+                <goals>
+                  <goal>attach-artifact</goal>
+                </goals>
+                <configuration>
+                  <artifacts>
+                    <artifact>
+                      <file>${project.build.directory}/module.json</file>
+                      <type>module</type>
+                    </artifact>
+                  </artifacts>
+                </configuration>
+              </execution>
+            </executions>
           </plugin>
         </plugins>
       </build>
@@ -415,7 +512,6 @@
       <properties>
         <maven.test.skip>true</maven.test.skip>
         <maven.install.skip>true</maven.install.skip>
-        <flatten.mode>ossrh</flatten.mode>
       </properties>
       <build>
         <plugins>
@@ -451,27 +547,8 @@
             </executions>
           </plugin>
           <plugin>
-            <!--
-              POMs without a parent. Else users would fetch some forty BOMs that only this build needs, and meet a test
-              dependency that is not published.
-            -->
             <groupId>org.codehaus.mojo</groupId>
             <artifactId>flatten-maven-plugin</artifactId>
-            <version>1.8.0</version>
-            <configuration>
-              <outputDirectory>${project.build.directory}</outputDirectory>
-              <pomElements>
-                <properties>remove</properties>
-              </pomElements>
-            </configuration>
-            <executions>
-              <execution>
-                <phase>process-resources</phase>
-                <goals>
-                  <goal>flatten</goal>
-                </goals>
-              </execution>
-            </executions>
           </plugin>
           <plugin>
             <artifactId>maven-source-plugin</artifactId>
@@ -738,8 +815,8 @@
       <!-- mvn -B -Poldest compile surefire:test -->
       <id>oldest</id>
       <properties>
-        <lettuce.version>6.6.0.RELEASE</lettuce.version>
-        <reactor.version>3.7.0</reactor.version>
+        <lettuce.version>${lettuce.oldest}</lettuce.version>
+        <reactor.version>${reactor.oldest}</reactor.version>
         <reactor-bom.version>2024.0.0</reactor-bom.version>
         <netty.version>4.1.118.Final</netty.version>
         <micrometer.version>1.15.0</micrometer.version>

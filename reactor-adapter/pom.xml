@@ -1,6 +1,7 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <project xmlns="http://maven.apache.org/POM/4.0.0" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
          xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
+  <!-- do_not_remove: published-with-gradle-metadata -->
   <modelVersion>4.0.0</modelVersion>
   <parent>
     <groupId>io.redislock</groupId>
@@ -24,6 +25,7 @@
     <kotlin.compiler.apiVersion>1.9</kotlin.compiler.apiVersion>
   </properties>
 
+  <!-- Gradle reads the required ones from the module metadata, whose source is src/main/gradle/module.json. -->
   <dependencies>
     <dependency>
       <groupId>io.redislock</groupId>
@@ -159,7 +161,6 @@
         <!-- The locks in memory are compiled among the tests here, because their module depends on this one. -->
         <groupId>org.codehaus.mojo</groupId>
         <artifactId>build-helper-maven-plugin</artifactId>
-        <version>3.6.2</version>
         <executions>
           <execution>
             <!-- For the published sources, and too late for the Kotlin compiler, which would meet them twice. -->

@@ -1,6 +1,7 @@
 <?xml version="1.0" encoding="UTF-8"?>
 <project xmlns="http://maven.apache.org/POM/4.0.0" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance"
          xsi:schemaLocation="http://maven.apache.org/POM/4.0.0 http://maven.apache.org/xsd/maven-4.0.0.xsd">
+  <!-- do_not_remove: published-with-gradle-metadata -->
   <modelVersion>4.0.0</modelVersion>
   <parent>
     <groupId>io.redislock</groupId>
@@ -12,6 +13,7 @@
   <name>reactive-redis-lock test-locks</name>
   <description>Locks in memory, for the unit tests of applications that use reactive-redis-lock</description>
 
+  <!-- Gradle reads the required ones from the module metadata, whose source is src/main/gradle/module.json. -->
   <dependencies>
     <dependency>
       <groupId>io.redislock</groupId>

@@ -39,6 +39,8 @@ dependencies {
     testRuntimeOnly("org.junit.platform:junit-platform-launcher")
 }
 
+apply(from = "versions.gradle.kts")
+
 tasks.test {
     useJUnitPlatform()
     jvmArgs("-XX:TieredStopAtLevel=1")
