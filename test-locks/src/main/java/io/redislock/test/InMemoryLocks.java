@@ -81,6 +81,13 @@ public final class InMemoryLocks extends ForwardingLocks {
         store.watching(true);
     }
 
+    /** The Spring Boot starter calls this by reflection, to decorate a bean that tests inject by this class. */
+    private InMemoryLocks(InMemoryLocks plain, ReactiveRedisLocks decorated) {
+        super(decorated);
+        this.store = plain.store;
+        this.time = plain.time;
+    }
+
     /** By reflection, because a public way to make locks on any store would be one more thing for users to learn. */
     private static ReactiveRedisLocks on(LockStore store, LeaseClock clock, LockOptions defaults,
             @Nullable Scheduler scheduler) {

@@ -2,8 +2,10 @@ package io.redislock.spring.boot;
 
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
+import io.redislock.spring.boot.internal.transaction.TransactionAwareLocks;
 import io.redislock.test.InMemoryLocks;
 import org.apache.commons.logging.LogFactory;
+import org.springframework.beans.BeanUtils;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingClass;
@@ -35,8 +37,21 @@ class InMemoryLocksConfiguration {
         InMemoryLocks inMemoryLocks(RedisLockProperties properties) {
             LogFactory.getLog(ReactiveRedisLocks.class).warn("Locks are in memory, because redislock.in-memory is "
                     + "true: they do not exclude other processes. Set it only in tests.");
-            return properties.blockingWork() ? new InMemoryLocks(properties.lockOptions(), Schedulers.boundedElastic())
-                    : new InMemoryLocks(properties.lockOptions());
+            return awareOfTransactions(properties.blockingWork()
+                    ? new InMemoryLocks(properties.lockOptions(), Schedulers.boundedElastic())
+                    : new InMemoryLocks(properties.lockOptions()));
+        }
+
+        /** The constructor is private, so that it does not become part of the API. */
+        private static InMemoryLocks awareOfTransactions(InMemoryLocks plain) {
+            try {
+                return BeanUtils.instantiateClass(
+                        InMemoryLocks.class.getDeclaredConstructor(InMemoryLocks.class, ReactiveRedisLocks.class),
+                        plain, new TransactionAwareLocks(plain));
+            } catch (NoSuchMethodException older) {
+                throw new LocksNotStartedException("io.redislock:reactive-redis-lock-test is older than the starter.",
+                        "Give both the same version.", older);
+            }
         }
     }
 

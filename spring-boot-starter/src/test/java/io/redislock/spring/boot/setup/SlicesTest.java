@@ -3,14 +3,19 @@ package io.redislock.spring.boot.setup;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.mockito.Mockito.when;
 
+import io.redislock.LockNotAcquiredException;
 import io.redislock.spring.boot.Locked;
+import io.redislock.spring.boot.RedisLockAutoConfiguration;
 import io.redislock.test.InMemoryLocks;
 import io.redislock.testsupport.Await;
+import java.util.List;
 import org.junit.jupiter.api.Nested;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIf;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.SpringBootVersion;
+import org.springframework.boot.autoconfigure.ImportAutoConfiguration;
+import org.springframework.boot.autoconfigure.aop.AopAutoConfiguration;
 import org.springframework.boot.test.autoconfigure.data.r2dbc.DataR2dbcTest;
 import org.springframework.boot.test.autoconfigure.web.reactive.WebFluxTest;
 import org.springframework.context.annotation.Bean;
@@ -108,6 +113,25 @@ class SlicesTest {
         }
     }
 
+    @Nested
+    @DataR2dbcTest(properties = {"redislock.in-memory=true", "redislock.wait-at-most=0s"})
+    @ImportAutoConfiguration({RedisLockAutoConfiguration.class, AopAutoConfiguration.class})
+    @ContextConfiguration(classes = {Repositories.class, ServiceWithAnInterface.class})
+    class DataWithImportedLocks {
+
+        @Test
+        void annotationLocks(@Autowired Orders orders, @Autowired Service service, @Autowired InMemoryLocks locks) {
+            assertThat(orders.charge().block(Await.PATIENCE)).isEqualTo("queried");
+
+            locks.makeBusy("repository");
+            locks.makeBusy("service");
+
+            assertThat(List.of(orders.charge(), service.charge())).allSatisfy(call -> assertThat(call.toFuture())
+                    .failsWithin(Await.PATIENCE).withThrowableThat()
+                    .withCauseInstanceOf(LockNotAcquiredException.class));
+        }
+    }
+
     private static WebTestClient.ResponseSpec get(WebTestClient client) {
         return client.mutate().responseTimeout(Await.PATIENCE).build().get().uri("/charge").exchange();
     }
@@ -118,6 +142,14 @@ class SlicesTest {
         public Mono<String> charge() {
             return Mono.just("real");
         }
+    }
+
+    interface Charging {
+
+        Mono<String> charge();
+    }
+
+    static class ServiceWithAnInterface extends Service implements Charging {
     }
 
     @RestController

@@ -6,6 +6,7 @@ import io.redislock.reactor.ForwardingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.micrometer.ObservedLocks;
 import io.redislock.spring.boot.internal.connection.SpringRedisLocks;
+import io.redislock.spring.boot.internal.transaction.TransactionAwareLocks;
 import io.redislock.test.InMemoryLocks;
 import java.util.Arrays;
 import java.util.List;
@@ -25,7 +26,8 @@ class WrappersTest {
     }
 
     @ParameterizedTest
-    @ValueSource(classes = {ObservedLocks.class, SpringRedisLocks.class, InMemoryLocks.class})
+    @ValueSource(classes = {ObservedLocks.class, SpringRedisLocks.class, InMemoryLocks.class,
+        TransactionAwareLocks.class})
     void wrapperReplacesThemToo(Class<?> wrapper) throws ClassNotFoundException {
         assertThat(replacedBy(wrapper))
                 .containsAll(replacedBy(Class.forName("io.redislock.reactor.DefaultReactiveRedisLocks")));

@@ -11,7 +11,6 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
-import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.thread.AsyncLogger;
@@ -19,8 +18,7 @@ import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
 import io.redislock.reactor.internal.work.WorkScope;
-import io.redislock.spring.boot.internal.transaction.EnclosingTransactions;
-import io.redislock.spring.boot.internal.transaction.LockInsideTransactionWarnings;
+import io.redislock.spring.boot.internal.transaction.TransactionHooks;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -52,7 +50,7 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     private final int phase;
     private final LockOptions defaults;
     private final List<LockListener> listeners;
-    private final LockInsideTransactionWarnings transactions;
+    private final TransactionHooks transactions;
 
     /**
      * @param phase that of the connection factory
@@ -66,7 +64,7 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
         this.phase = phase;
         this.defaults = defaults;
         this.listeners = listeners;
-        this.transactions = new LockInsideTransactionWarnings(keyPrefix);
+        this.transactions = new TransactionHooks(keyPrefix);
     }
 
     @Override
@@ -113,12 +111,10 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
             Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
         Mono<T> unreached = ReactiveRedisLocks.super.singleFlight(key, options, lookup, compute);
-        return SingleFlight.putDecoratorHooksInContext(Mono.deferContextual(context -> {
+        return transactions.aroundSingleFlight(key, lookup, checkedLookup -> {
             ReactiveRedisLocks locks = connection.current();
-            return locks == null ? unreached
-                    : locks.singleFlight(key, options,
-                            transactions.warnOnCacheMissInsideTransaction(context, key, lookup), compute);
-        }), acquisition -> acquisition, LockInsideTransactionWarnings::withoutCallerTransaction);
+            return locks == null ? unreached : locks.singleFlight(key, options, checkedLookup, compute);
+        });
     }
 
     @Override
@@ -205,10 +201,7 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
         Mono<T> made = now == null ? notReached(key, acquiring) : call.apply(now);
         return Mono.deferContextual(context -> {
             if (acquiring != null) {
-                transactions.warnIfInsideTransaction(context, key, acquiring);
-                if (acquiring.isFinishOnCancel()) {
-                    EnclosingTransactions.trackUpcomingWork(context);
-                }
+                transactions.beforeAcquisition(context, key, acquiring);
             }
             ReactiveRedisLocks then = connection.current();
             if (then == now) {
