@@ -14,6 +14,7 @@ import io.redislock.testsupport.FreePort;
 import io.redislock.testsupport.RedisCluster;
 import io.redislock.testsupport.RedisServer;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
@@ -52,8 +53,7 @@ class ConnectionUrlTest {
         try (EmbeddedRedis redis = EmbeddedRedis.start("user bob on >se#cret ~* &* +@all")) {
             Map<String, Object> variables = Map.of("REDISLOCK_CONNECTION_PASSWORD", "se#cret",
                     "REDISLOCK_CONNECTION_URL", " REDIS://bob@127.0.0.1:" + redis.port() + "/3 ");
-            runner.withInitializer(context -> context.getEnvironment().getPropertySources()
-                    .addFirst(new SystemEnvironmentPropertySource("test-systemEnvironment", variables)))
+            withVariables(variables)
                     .run(context -> {
                         assertLocksAreAt(redis.uri() + "/3", context);
                         assertThat(context.getBean(StringRedisTemplate.class).hasKey(key)).isFalse();
@@ -91,14 +91,60 @@ class ConnectionUrlTest {
         }
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"REDISLOCK_CONNECTION_SENTINEL_PASSWORD", "REDISLOCK_CONNECTION_SENTINELPASSWORD"})
+    void sentinelsHaveAPasswordOfTheirOwn(String variable, CapturedOutput log) {
+        try (EmbeddedRedis primary = EmbeddedRedis.start("requirepass data", "user bob on >his ~* &* +@all");
+                EmbeddedRedis sentinel = EmbeddedRedis.start("sentinel monitor main 127.0.0.1 " + primary.port() + " 1",
+                        "sentinel auth-pass main data", "requirepass se#cret")) {
+            String url = URL + "redis-sentinel://bob:his@127.0.0.1:" + sentinel.port() + "#main";
+
+            withVariables(Map.of(variable, "se#cret")).withPropertyValues(url)
+                    .run(context -> assertLocksAreAt("redis://:data@127.0.0.1:" + primary.port(), context));
+            for (String wrong : List.of("", "old-secret")) {
+                withVariables(Map.of(variable, wrong)).withPropertyValues(url).run(context ->
+                        assertThat(Throwables.getStackTrace(context.getStartupFailure()))
+                                .contains("could not connect", "sentinel-password").doesNotContain("cret"));
+            }
+        }
+        assertThat(FlushedLog.read(log)).doesNotContain("cret", "property \"redislock.connection");
+    }
+
+    /** This matters on Lettuce 7, whose errors print the name. */
+    @ParameterizedTest
+    @ValueSource(strings = {"standalone", "cluster", "sentinel"})
+    void passwordThatIsTakenForTheUserIsNotShown(String topology, CapturedOutput log) {
+        try (EmbeddedRedis redis = EmbeddedRedis.start("requirepass data");
+                EmbeddedRedis sentinel = EmbeddedRedis.start("sentinel monitor main 127.0.0.1 " + redis.port() + " 1",
+                        "sentinel auth-pass main data")) {
+            String url = topology.equals("sentinel") ? "redis-sentinel://secret@127.0.0.1:" + sentinel.port() + "#main"
+                    : "redis://secret@127.0.0.1:" + redis.port();
+            ApplicationContextRunner mistaken = runner.withPropertyValues(URL + url,
+                    "redislock.connection.password=data", "redislock.connection.cluster=" + topology.equals("cluster"));
+
+            mistaken.run(context -> assertThat(Throwables.getStackTrace(context.getStartupFailure()))
+                    .contains("WRONGPASS").doesNotContain("secret"));
+            mistaken.withPropertyValues("redislock.fail-fast=false").run(context ->
+                    assertThat(context.getBean(ReactiveRedisLocks.class).lastOutage()).get().asString()
+                            .contains("WRONGPASS").doesNotContain("secret"));
+            for (EmbeddedRedis server : List.of(redis, sentinel)) {
+                server.kill();
+                mistaken.run(context -> assertThat(Throwables.getStackTrace(context.getStartupFailure()))
+                        .contains("could not connect").doesNotContain("secret"));
+            }
+        }
+        assertThat(FlushedLog.read(log)).doesNotContain("secret");
+    }
+
     @Test
     @Tag("slow")
     void clusterWorks() {
-        try (RedisCluster cluster = RedisCluster.start(3, 0)) {
+        try (RedisCluster cluster = RedisCluster.start(3, 0, "user bob on >his ~* &* +@all")) {
             String nodes = cluster.nodes().stream().map(node -> node.host() + ":" + node.port())
                     .collect(Collectors.joining(","));
 
-            runner.withPropertyValues(URL + "redis://" + nodes, "redislock.connection.cluster=yes")
+            runner.withPropertyValues(URL + "redis://bob@" + nodes, "redislock.connection.cluster=yes",
+                    "redislock.connection.password=his")
                     .run(context -> assertLocksAreAt(cluster.masterOf(key).uri(), context));
         }
     }
@@ -110,6 +156,9 @@ class ConnectionUrlTest {
             .password=${MISSING}         | password has an unresolved placeholder
             .password=secret             | url is empty or not set
             .cluster=false               | url is empty or not set
+            .cluster=redis://:secret@h   | cluster is neither true nor false
+            .sentinel-password=secret    | url is empty or not set
+            .sentinel.password=secret    | is unknown
             .uri=redis://:secret@h       | is unknown
             =redis://:secret@h           | is unknown
             .url=redis://:secret#word@h  | before its @
@@ -182,6 +231,11 @@ class ConnectionUrlTest {
         runner.withPropertyValues(URL + RedisServer.shared().uri()).withUserConfiguration(Qualified.class)
                 .run(context -> assertThat(context).getFailure().hasMessageContainingAll("redislock.connection",
                         "'lockFactory'", "Remove one"));
+    }
+
+    private ApplicationContextRunner withVariables(Map<String, Object> variables) {
+        return runner.withInitializer(context -> context.getEnvironment().getPropertySources()
+                .addFirst(new SystemEnvironmentPropertySource("test-systemEnvironment", variables)));
     }
 
     private void assertLocksAreAt(String uri, ApplicationContext context) {

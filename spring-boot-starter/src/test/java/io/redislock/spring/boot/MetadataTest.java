@@ -31,7 +31,8 @@ class MetadataTest {
                 "redislock.finish-on-cancel", "redislock.replicas", "redislock.connected-replicas",
                 "redislock.single-flight-caches", "redislock.single-flight-expiry", "redislock.single-flight-wait",
                 "redislock.finish-methods-on-cancel", "redislock.in-memory", "redislock.connection.url",
-                "redislock.connection.username", "redislock.connection.password", "redislock.connection.cluster");
+                "redislock.connection.username", "redislock.connection.password", "redislock.connection.cluster",
+                "redislock.connection.sentinel-password");
         assertThat(properties.values()).allSatisfy(property -> {
             assertThat(property.get("type")).asString().startsWith("java.");
             assertThat(property.get("description")).asString().endsWith(".").doesNotContain("{@");

@@ -2,12 +2,15 @@ package io.redislock.spring.boot.internal.connection;
 
 import io.redislock.internal.protocol.WireText;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
+import io.redislock.spring.boot.internal.properties.PropertyNameWarnings;
 import java.util.List;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
+import org.springframework.boot.context.properties.bind.BindException;
 import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.context.properties.source.ConfigurationPropertyName;
+import org.springframework.boot.context.properties.source.ConfigurationPropertySource;
 import org.springframework.boot.context.properties.source.ConfigurationPropertySources;
 import org.springframework.boot.context.properties.source.IterableConfigurationPropertySource;
 import org.springframework.core.env.Environment;
@@ -25,7 +28,7 @@ public final class ConnectionProperties {
     private static final Pattern PLACEHOLDER = Pattern.compile("\\$\\{[\\w.-]+}");
 
     public static final List<ConfigurationPropertyName> NAMES =
-            Stream.of("url", "username", "password", "cluster").map(PREFIX::append).toList();
+            Stream.of("url", "username", "password", "sentinel-password", "cluster").map(PREFIX::append).toList();
 
     private final Environment environment;
     private final Binder binder;
@@ -50,17 +53,24 @@ public final class ConnectionProperties {
         unknownNames().findFirst().ifPresent(name -> {
             throw new LocksNotStartedException("The property " + WireText.shown(name.toString()) + " is unknown.",
                     "Put the address in redislock.connection.url, as in redis://host:6379. Beside it, there are only "
-                            + "username, password and cluster.", null);
+                            + "username, password, sentinel-password and cluster.", null);
         });
     }
 
     private Stream<ConfigurationPropertyName> unknownNames() {
         return StreamSupport.stream(ConfigurationPropertySources.get(environment).spliterator(), false)
                 .filter(IterableConfigurationPropertySource.class::isInstance)
-                .flatMap(source -> ((IterableConfigurationPropertySource) source).stream())
-                // A YAML section whose entries are all commented out sets the prefix itself, to an empty value.
-                .filter(name -> PREFIX.equals(name) ? !read(name).isEmpty()
-                        : PREFIX.isAncestorOf(name) && !NAMES.contains(name));
+                .flatMap(source -> ((IterableConfigurationPropertySource) source).stream()
+                        .filter(name -> isUnknown(name, source)));
+    }
+
+    private boolean isUnknown(ConfigurationPropertyName name, ConfigurationPropertySource source) {
+        if (PREFIX.equals(name)) {
+            // A YAML section whose entries are all commented out sets the prefix itself, to an empty value.
+            return !read(name).isEmpty();
+        }
+        return PREFIX.isAncestorOf(name) && NAMES.stream().noneMatch(known ->
+                known.equals(name) || PropertyNameWarnings.isEnvironmentVariableAlias(name, known, source));
     }
 
     String url() {
@@ -75,8 +85,17 @@ public final class ConnectionProperties {
         return readResolved("password");
     }
 
+    String sentinelPassword() {
+        return readResolved("sentinel-password");
+    }
+
     boolean cluster() {
-        return binder.bind(PREFIX + ".cluster", Boolean.class).orElse(false);
+        try {
+            return binder.bind(PREFIX + ".cluster", Boolean.class).orElse(false);
+        } catch (BindException quotesTheValue) {
+            throw new LocksNotStartedException(PREFIX + ".cluster is neither true nor false.",
+                    "For a Cluster, set it to true, and list the nodes in redislock.connection.url.", null);
+        }
     }
 
     private String readResolved(String property) {

@@ -3,6 +3,7 @@ package io.redislock.spring.boot.internal.connection;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.StaticCredentialsProvider;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
+import io.redislock.spring.boot.internal.properties.PropertyValueWarnings;
 import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
@@ -21,7 +22,7 @@ import java.util.stream.Stream;
  */
 final class RedisUrlParser {
 
-    private static final Pattern URL = Pattern.compile("(?is)(?<scheme>rediss?(?<sentinel>-sentinel)?)://"
+    private static final Pattern URL = Pattern.compile("(?is)(?:redis|valkey)(?<variant>s?(?<sentinel>-sentinel)?)://"
             + "(?:(?<login>[^/?#]*)@)?(?<addresses>[^/?#]*)(?<options>.*)");
     private static final Pattern ADDRESS =
             Pattern.compile("(?<host>[\\w.-]+|\\[[\\p{XDigit}:.]+])(?::(?<port>[1-9]\\d{0,4}))?");
@@ -31,6 +32,7 @@ final class RedisUrlParser {
     private static final Pattern OPTIONS =
             Pattern.compile("(?:/\\d*)?(?:\\?" + PARAMETER + "(?:[&;]" + PARAMETER + ")*)?(?:#[^/?&=]+)?");
     private static final Pattern PRIMARY_NAME = Pattern.compile("(?i)#.|sentinelMasterId=");
+    private static final Pattern TIMEOUT = Pattern.compile("[?&;]timeout=(\\w+)");
     private static final int MAX_PORT = 65_535;
 
     private static final String FORMS = "Write redis://host:6379, rediss://host:6380 for TLS, or "
@@ -60,7 +62,9 @@ final class RedisUrlParser {
         require(sentinel == PRIMARY_NAME.matcher(options).find(),
                 sentinel ? "lacks the name of the primary" : "names a primary, but is not a Sentinel URL", FORMS);
 
-        RedisURI settings = parseOptions(parts.group("scheme"), options);
+        RedisURI settings = parseOptions("redis" + parts.group("variant"), options);
+        TIMEOUT.matcher(options).results().forEach(timeout -> PropertyValueWarnings
+                .warnIfDurationLacksUnit("In redislock.connection.url, timeout", timeout.group(1)));
         settings.setCredentialsProvider(
                 parseLogin(Objects.requireNonNullElse(parts.group("login"), ""), username, password));
         RedisURI template = sentinel ? settings.getSentinels().remove(0) : settings;
@@ -81,7 +85,9 @@ final class RedisUrlParser {
             // The error below replaces it.
         }
         throw mistake("has an invalid database number, parameter or primary name",
-                "Write them in this order: /2?timeout=5s&clientName=shop#primary-name. For TLS, begin with rediss://.");
+                "The valid parameters are timeout, verifyPeer (FULL, CA or NONE), database, clientName, libraryName, "
+                        + "libraryVersion and sentinelMasterId. Write the parts in this order: "
+                        + "/2?timeout=5s&clientName=shop#primary-name. For TLS, begin with rediss://.");
     }
 
     private static RedisURI withAddress(RedisURI template, String address) {
@@ -89,7 +95,7 @@ final class RedisUrlParser {
         require(parts.matches(), "has an invalid host or port", FORMS);
         int port = parts.group("port") == null ? template.getPort() : Integer.parseInt(parts.group("port"));
         require(port <= MAX_PORT, "has an invalid host or port", FORMS);
-        return RedisURI.builder(template).withHost(parts.group("host")).withPort(port).build();
+        return new LoginHidingUri(template, parts.group("host"), port);
     }
 
     private static StaticCredentialsProvider parseLogin(String login, String username, String password) {

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.lettuce.core.AbstractRedisClient;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
+import io.lettuce.core.StaticCredentialsProvider;
 import io.lettuce.core.cluster.RedisClusterClient;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -23,6 +24,11 @@ public final class UrlSource implements RedisSource {
         properties.requireKnownNames();
         this.cluster = properties.cluster();
         this.seeds = RedisUrlParser.parse(properties.url(), properties.username(), properties.password(), cluster);
+        String sentinelPassword = properties.sentinelPassword();
+        if (!sentinelPassword.isEmpty()) {
+            StaticCredentialsProvider login = new StaticCredentialsProvider(null, sentinelPassword.toCharArray());
+            seeds.get(0).getSentinels().forEach(sentinel -> sentinel.setCredentialsProvider(login));
+        }
     }
 
     @Override
@@ -70,6 +76,6 @@ public final class UrlSource implements RedisSource {
     @Override
     public String settings() {
         return "redislock.connection" + (seeds.get(0).getSentinels().isEmpty() ? ""
-                : " (Sentinels that require a password need a @RedisLockConnectionFactory instead)");
+                : " (password is for the primary, and sentinel-password for the Sentinels)");
     }
 }

@@ -129,7 +129,7 @@ public final class PropertyNameWarnings {
      * Returns whether the name is how Spring lists an environment variable that sets the known property. For example,
      * {@code REDISLOCK_FAIL_FAST} is listed as {@code redislock.fail.fast}, but sets {@code redislock.fail-fast}.
      */
-    private static boolean isEnvironmentVariableAlias(ConfigurationPropertyName name,
+    public static boolean isEnvironmentVariableAlias(ConfigurationPropertyName name,
             ConfigurationPropertyName knownName, ConfigurationPropertySource source) {
         return knownName.toString().replace('-', '.').equals(name.toString())
                 && source.getConfigurationProperty(knownName) != null;

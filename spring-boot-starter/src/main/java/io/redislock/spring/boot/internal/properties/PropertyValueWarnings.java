@@ -43,7 +43,10 @@ public final class PropertyValueWarnings {
     }
 
     public static void warnIfDurationLacksUnit(Environment environment, String name) {
-        String value = Binder.get(environment).bind(name, String.class).orElse("");
+        warnIfDurationLacksUnit(name, Binder.get(environment).bind(name, String.class).orElse(""));
+    }
+
+    public static void warnIfDurationLacksUnit(String name, String value) {
         if (NONZERO_NUMBER.matcher(value).matches()) {
             LOG.warn("%1$s=%2$s has no unit and is read as %2$s milliseconds. Write %2$sms, or %2$ss for seconds."
                     .formatted(name, value));

@@ -14,8 +14,11 @@ import java.util.List;
 import java.util.Random;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 
 class RedisUrlParserTest {
 
@@ -33,6 +36,34 @@ class RedisUrlParserTest {
 
         assertThat(url.contains("sentinel") ? uris.get(0).getSentinels() : uris)
                 .extracting(uri -> uri.getHost() + ":" + uri.getPort()).containsExactly(addresses.split(" "));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"valkey://h, false, 0", "VALKEYS://h, true, 0", "valkeys-sentinel://h#main, true, 1"})
+    void valkeySchemesMeanTheSame(String url, boolean tls, int sentinels) {
+        assertThat(parse(url).isSsl()).isEqualTo(tls);
+        assertThat(parse(url).getSentinels()).hasSize(sentinels);
+    }
+
+    @Test
+    @ExtendWith(OutputCaptureExtension.class)
+    void onlyATimeoutWithoutAUnitIsWarnedOf(CapturedOutput log) {
+        List.of("timeout=50s", "timeout=50ms", "timeout=0", "clientName=timeout=5", "db=5")
+                .forEach(parameter -> parse("redis://h?" + parameter));
+        assertThat(log).doesNotContain("has no unit");
+
+        assertThat(parse("redis://:secret@h?timeout=5").getTimeout()).isEqualTo(Duration.ofMillis(5));
+        parse("redis-sentinel://a,b?db=1&timeout=60#main");
+
+        assertThat(log).containsOnlyOnce("timeout=5 has no unit").containsOnlyOnce("timeout=60 has no unit")
+                .doesNotContain("secret");
+    }
+
+    @Test
+    void namesOfTheClientAndItsLibraryApply() {
+        assertThat(parse("redis://h?clientName=shop&libraryName=locks&libraryVersion=2"))
+                .extracting(RedisURI::getClientName, RedisURI::getLibraryName, RedisURI::getLibraryVersion)
+                .containsExactly("shop", "locks", "2");
     }
 
     @Test
@@ -90,6 +121,8 @@ class RedisUrlParserTest {
             redis://h?password=secret        | false | parameter
             redis://h?ssl=true               | false | rediss://
             redis://h?verifyPeer=secret      | false | parameter
+            rediss://h?verifyPeer=false      | false | verifyPeer (FULL, CA or NONE)
+            rediss://h?ssl_cert_reqs=none    | false | verifyPeer (FULL, CA or NONE)
             redis://bob:@h                   | false | no password
             """)
     void mistakeIsNamedWithoutQuotingTheUrl(String url, boolean cluster, String cause) {
