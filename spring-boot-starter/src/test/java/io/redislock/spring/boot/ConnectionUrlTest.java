@@ -113,6 +113,8 @@ class ConnectionUrlTest {
     /** This matters on Lettuce 7, whose errors print the name. */
     @ParameterizedTest
     @ValueSource(strings = {"standalone", "cluster", "sentinel"})
+    @Tag("slow")
+    @Tag("versions")
     void passwordThatIsTakenForTheUserIsNotShown(String topology, CapturedOutput log) {
         try (EmbeddedRedis redis = EmbeddedRedis.start("requirepass data");
                 EmbeddedRedis sentinel = EmbeddedRedis.start("sentinel monitor main 127.0.0.1 " + redis.port() + " 1",

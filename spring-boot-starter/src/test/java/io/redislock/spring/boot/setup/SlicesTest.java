@@ -68,6 +68,7 @@ class SlicesTest {
 
         @Test
         void controllerIsLockedAndTheMockIsNot(@Autowired WebTestClient client, @Autowired InMemoryLocks locks) {
+            locks.reset();
             when(service.charge()).thenReturn(Mono.just("stubbed"));
             locks.makeBusy("service");
             get(client).expectBody(String.class).isEqualTo("stubbed");
@@ -121,6 +122,7 @@ class SlicesTest {
 
         @Test
         void annotationLocks(@Autowired Orders orders, @Autowired Service service, @Autowired InMemoryLocks locks) {
+            locks.reset();
             assertThat(orders.charge().block(Await.PATIENCE)).isEqualTo("queried");
 
             locks.makeBusy("repository");
