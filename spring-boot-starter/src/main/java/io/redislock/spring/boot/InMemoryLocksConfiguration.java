@@ -49,8 +49,9 @@ class InMemoryLocksConfiguration {
                         InMemoryLocks.class.getDeclaredConstructor(InMemoryLocks.class, ReactiveRedisLocks.class),
                         plain, new TransactionAwareLocks(plain));
             } catch (NoSuchMethodException older) {
-                throw new LocksNotStartedException("io.redislock:reactive-redis-lock-test is older than the starter.",
-                        "Give both the same version.", older);
+                LogFactory.getLog(ReactiveRedisLocks.class).warn("io.redislock:reactive-redis-lock-test is older than "
+                        + "the starter, so transactions behave differently than on Redis. Give both the same version.");
+                return plain;
             }
         }
     }
