@@ -114,7 +114,7 @@ class DocumentedKeysTest {
     }
 
     private ReactiveRedisLocks connect(ReactiveRedisLocks.Builder builder) {
-        ReactiveRedisLocks locks = deployment.locks(builder.keyPrefix(PREFIX).defaults(OPTIONS));
+        ReactiveRedisLocks locks = deployment.locks(builder.keyPrefix(PREFIX));
         Await.until("waiters are notified", () -> !locks.notifications().startsWith("polling"));
         return locks;
     }
@@ -148,7 +148,7 @@ class DocumentedKeysTest {
                 .flatMap(DocumentedKeysTest::expiryOf).toList();
         switch (row.lifetime()) {
             case "Forever" -> assertThat(remainingMillis).as(row.pattern()).containsOnly(-1L);
-            case "Never written" -> assertThat(remainingMillis).as(row.pattern()).containsOnly(-2L);
+            case "Never created" -> assertThat(remainingMillis).as(row.pattern()).containsOnly(-2L);
             default -> {
                 Duration documented = LIFETIMES.get(row.lifetime());
                 assertThat(remainingMillis).as(row.pattern()).doesNotContain(-1L);

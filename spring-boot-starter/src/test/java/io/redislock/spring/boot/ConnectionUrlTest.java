@@ -93,6 +93,7 @@ class ConnectionUrlTest {
 
     @ParameterizedTest
     @ValueSource(strings = {"REDISLOCK_CONNECTION_SENTINEL_PASSWORD", "REDISLOCK_CONNECTION_SENTINELPASSWORD"})
+    @Tag("slow")
     void sentinelsHaveAPasswordOfTheirOwn(String variable, CapturedOutput log) {
         try (EmbeddedRedis primary = EmbeddedRedis.start("requirepass data", "user bob on >his ~* &* +@all");
                 EmbeddedRedis sentinel = EmbeddedRedis.start("sentinel monitor main 127.0.0.1 " + primary.port() + " 1",
