@@ -75,7 +75,7 @@ public final class PubSubFallbackWaiterNotifier {
 
     /**
      * Publishes as this process does on another node of the Cluster, until the main connection has shown what this node
-     * supports. The releases that wait for that connection would otherwise wake nobody.
+     * supports. The releases that wait for that connection would otherwise wake no waiter.
      */
     public void publishLike(PubSubFallbackWaiterNotifier otherNode) {
         if (otherNode.publishing) {
