@@ -49,7 +49,8 @@ final class Guide {
     /** Adds the configuration of docs/separate-redis.md, with this address. */
     Guide withLocksOn(String url) throws IOException {
         String separate = Files.readString(Documentation.topFolder().resolve("docs/separate-redis.md"));
-        return new Guide(page + replace(separate, "redis://locks.internal:6379", url));
+        String configuration = separate.split("\n## Configuration\n")[1].split("\n## ")[0];
+        return new Guide(page + replace(configuration, "redis://locks.internal:6379", url));
     }
 
     /** The source of each class, by its name. */
