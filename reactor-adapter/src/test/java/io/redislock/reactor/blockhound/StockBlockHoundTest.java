@@ -28,8 +28,6 @@ import reactor.core.scheduler.Schedulers;
 class StockBlockHoundTest {
 
     private static final int CALLERS = 16;
-    /** Each round is awaited separately, so that a timeout means a call that hangs, and not a busy machine. */
-    private static final int ROUNDS = 10;
 
     @Test
     void contendedCallsAndTimersAreNotReported(@TempDir Path folder) throws Exception {
@@ -61,21 +59,15 @@ class StockBlockHoundTest {
 
             try (RedisClient client = RedisClient.create(args[0])) {
                 ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client).defaults(LocksFixture.PATIENT).build();
-                for (int round = 0; round < ROUNDS; round++) {
-                    contend(locks);
-                }
+                Flux.range(0, CALLERS).flatMap(caller -> Flux.range(0, 1_000)
+                        .concatMap(call -> locks.withLock("key " + (caller + call) % 8, lock -> Mono.just(call))
+                                .subscribeOn(Schedulers.parallel()))).blockLast(Await.PATIENCE);
+                // The calls seldom meet in the timer's queue, but these do.
+                Flux.range(0, 4).flatMap(caller -> Flux.range(0, 200_000)
+                        .doOnNext(each -> TimeSource.SYSTEM.schedule(() -> { }, Duration.ofMillis(each % 3)).dispose())
+                        .subscribeOn(Schedulers.parallel())).blockLast(Await.PATIENCE);
                 locks.close().block(Await.PATIENCE);
             }
-        }
-
-        private static void contend(ReactiveRedisLocks locks) {
-            Flux.range(0, CALLERS).flatMap(caller -> Flux.range(0, 100)
-                    .concatMap(call -> locks.withLock("key " + (caller + call) % 8, lock -> Mono.just(call))
-                            .subscribeOn(Schedulers.parallel()))).blockLast(Await.PATIENCE);
-            // The calls seldom meet in the timer's queue, but these do.
-            Flux.range(0, 4).flatMap(caller -> Flux.range(0, 20_000)
-                    .doOnNext(each -> TimeSource.SYSTEM.schedule(() -> { }, Duration.ofMillis(each % 3)).dispose())
-                    .subscribeOn(Schedulers.parallel())).blockLast(Await.PATIENCE);
         }
     }
 }
