@@ -18,6 +18,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.assertj.core.util.Throwables;
 import org.junit.jupiter.api.Tag;
@@ -28,6 +29,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.test.context.assertj.AssertableApplicationContext;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
@@ -125,11 +127,10 @@ class ConnectionUrlTest {
             ApplicationContextRunner mistaken = runner.withPropertyValues(URL + url,
                     "redislock.connection.password=data", "redislock.connection.cluster=" + topology.equals("cluster"));
 
-            mistaken.run(context -> assertThat(Throwables.getStackTrace(context.getStartupFailure()))
-                    .contains("WRONGPASS").doesNotContain("secret"));
-            mistaken.withPropertyValues("redislock.fail-fast=false").run(context ->
-                    assertThat(context.getBean(ReactiveRedisLocks.class).lastOutage()).get().asString()
-                            .contains("WRONGPASS").doesNotContain("secret"));
+            assertLoginFailsWithoutShowingSecret(mistaken,
+                    context -> Throwables.getStackTrace(context.getStartupFailure()));
+            assertLoginFailsWithoutShowingSecret(mistaken.withPropertyValues("redislock.fail-fast=false"),
+                    context -> context.getBean(ReactiveRedisLocks.class).lastOutage().orElseThrow().toString());
             for (EmbeddedRedis server : List.of(redis, sentinel)) {
                 server.kill();
                 mistaken.run(context -> assertThat(Throwables.getStackTrace(context.getStartupFailure()))
@@ -234,6 +235,17 @@ class ConnectionUrlTest {
         runner.withPropertyValues(URL + RedisServer.shared().uri()).withUserConfiguration(Qualified.class)
                 .run(context -> assertThat(context).getFailure().hasMessageContainingAll("redislock.connection",
                         "'lockFactory'", "Remove one"));
+    }
+
+    /** Starts until the server's reply is reported, because Lettuce loses it if a handshake fails very quickly. */
+    private static void assertLoginFailsWithoutShowingSecret(ApplicationContextRunner mistaken,
+            Function<AssertableApplicationContext, String> report) {
+        StringBuilder reports = new StringBuilder();
+        Await.until("the wrong password is reported", () -> {
+            mistaken.run(context -> reports.append(report.apply(context)));
+            return reports.toString().contains("WRONGPASS");
+        });
+        assertThat(reports).doesNotContain("secret");
     }
 
     private ApplicationContextRunner withVariables(Map<String, Object> variables) {
