@@ -5,6 +5,7 @@ import io.lettuce.core.KillArgs;
 import io.lettuce.core.MaintNotificationsConfig;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
+import io.lettuce.core.SslOptions;
 import io.lettuce.core.protocol.ProtocolVersion;
 import io.lettuce.core.resource.ClientResources;
 import io.lettuce.core.resource.SocketAddressResolver;
@@ -14,18 +15,22 @@ import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.Deployment;
 import io.redislock.reactor.support.LoggedLines;
 import io.redislock.testsupport.Await;
+import io.redislock.testsupport.Certificate;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.FaultProxy;
+import io.redislock.testsupport.FreePort;
 import io.redislock.testsupport.RedisProxy;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.SocketAddress;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -58,16 +63,50 @@ class ReconnectSetupsTest {
     @Test
     void portsMayBeMapped() {
         EmbeddedRedis announced = deployment.closeAfterTest(EmbeddedRedis.start());
-        SocketAddressResolver mapping = new SocketAddressResolver() {
 
-            @Override
-            public SocketAddress resolve(RedisURI uri) {
-                return new InetSocketAddress(uri.getHost(),
-                        uri.getPort() == announced.port() ? primary.port() : uri.getPort());
-            }
-        };
+        assertSurvivesBreaks(locks(mapping(announced.port(), primary.port()), sentinels(announced, 1)));
+    }
 
-        assertSurvivesBreaks(locks(ClientResources.builder().socketAddressResolver(mapping), sentinels(announced, 1)));
+    @Test
+    void aMappedAddressKeepsTlsCredentialsAndDatabaseWithoutSentinels(@TempDir Path folder) throws Exception {
+        Certificate certificate = Certificate.selfSigned(folder);
+        int tlsPort = FreePort.find();
+        EmbeddedRedis secure = deployment.closeAfterTest(EmbeddedRedis.start("tls-port " + tlsPort,
+                "tls-cert-file " + certificate.pem(), "tls-key-file " + certificate.key(),
+                "tls-ca-cert-file " + certificate.pem(), "tls-auth-clients no", "user locks on >secret ~* +@all"));
+        List<FaultProxy> sentinels = sentinels(secure, 1);
+        RedisURI uri = uri(sentinels).withAuthentication("locks", "secret").withDatabase(3).build();
+        uri.setSsl(true);
+        uri.getSentinels().forEach(sentinel -> sentinel.setSsl(false));
+        RedisClient client = deployment.closeAfterTest(
+                RedisClient.create(deployment.resources(mapping(secure.port(), tlsPort)), uri));
+        client.setOptions(ClientOptions.builder()
+                .sslOptions(SslOptions.builder().trustManager(certificate.pem().toFile()).build()).build());
+        RedisLock held = deployment.locks(ReactiveRedisLocks.builder(client)).acquire("held").block(Await.PATIENCE);
+
+        sentinels.forEach(front -> front.refuse(true));
+        sentinels.forEach(FaultProxy::cut);
+        deployment.adminConnection(secure).clientKill(KillArgs.Builder.user("locks"));
+
+        Deployment.assertStillHeld(held);
+        assertThat(deployment.adminConnection(secure).clientList().lines())
+                .anySatisfy(line -> assertThat(line).contains("laddr=127.0.0.1:" + tlsPort, "user=locks", "db=3"));
+    }
+
+    @Test
+    void theLeaderOfAFailoverIsAskedForTheNewAddress() {
+        List<FaultProxy> sentinels = sentinels(primary, 1);
+        EmbeddedRedis old = deployment.closeAfterTest(EmbeddedRedis.start());
+        String listed = Stream.of("ip", old.host(), "port", "" + old.port(), "config-epoch", "2",
+                        "flags", "master,failover_in_progress")
+                .map(word -> "$" + word.length() + "\r\n" + word + "\r\n").reduce("%4\r\n", String::concat).trim();
+        sentinels.get(0).answerWith(command -> command.contains("MASTER") && !command.contains("ADDR") ? listed : null);
+        ReactiveRedisLocks locks = locks(ClientResources.builder(), sentinels);
+
+        sentinels.forEach(front -> front.refuse(true));
+        sentinels.forEach(FaultProxy::cut);
+
+        assertSurvivesBreaks(locks);
     }
 
     @Test
@@ -191,6 +230,16 @@ class ReconnectSetupsTest {
     private ReactiveRedisLocks locks(ClientResources.Builder resources, List<FaultProxy> sentinels) {
         RedisClient client = RedisClient.create(deployment.resources(resources), uri(sentinels).build());
         return deployment.locks(ReactiveRedisLocks.builder(deployment.closeAfterTest(client)));
+    }
+
+    private static ClientResources.Builder mapping(int announced, int real) {
+        return ClientResources.builder().socketAddressResolver(new SocketAddressResolver() {
+
+            @Override
+            public SocketAddress resolve(RedisURI uri) {
+                return new InetSocketAddress(uri.getHost(), uri.getPort() == announced ? real : uri.getPort());
+            }
+        });
     }
 
     private static RedisURI.Builder uri(List<FaultProxy> sentinels) {

@@ -6,7 +6,6 @@ import io.lettuce.core.RedisURI;
 import io.lettuce.core.protocol.ProtocolVersion;
 import io.lettuce.core.sentinel.api.sync.RedisSentinelCommands;
 import io.redislock.LockLoss;
-import io.redislock.LockUnavailableException;
 import io.redislock.reactor.FencedWrites;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -32,7 +31,6 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 /** The first of three Sentinels returns with an empty primary of its own, which the other two do not know. */
 @Tag("slow")
@@ -125,14 +123,10 @@ class StraySentinelTest {
     @ParameterizedTest
     @ValueSource(ints = {0, 3})
     void anInstanceThatReachedOnlyTheStrayLeavesItWhenTheOthersReturn(int epoch) {
-        ReactiveRedisLocks locks = deployment.locks(startSentinels(epoch, "+@all"));
+        RedisURI uri = startSentinels(epoch, "+@all");
         replaceFirstSentinel("+@all");
-        sentinels.subList(1, 3).forEach(sentinel -> {
-            sentinel.refuse(true);
-            sentinel.cut();
-        });
-        network.cut();
-        Deployment.awaitLock(locks, "key");
+        sentinels.subList(1, 3).forEach(sentinel -> sentinel.refuse(true));
+        ReactiveRedisLocks locks = deployment.locks(uri);
         RedisLock misplaced = locks.acquireOrFail("misplaced").block(Await.PATIENCE);
 
         sentinels.forEach(FaultProxy::reset);
@@ -157,10 +151,7 @@ class StraySentinelTest {
 
         network.cut();
 
-        assertThatThrownBy(() -> locks.acquire("key", LocksFixture.IMPATIENT).block(Await.PATIENCE))
-                .isInstanceOf(LockUnavailableException.class);
-        sentinels.forEach(sentinel -> sentinel.refuse(false));
-        Deployment.awaitLock(locks, "later");
+        Deployment.assertLockWorks(locks, "key");
         assertStrayIsUnused();
     }
 

@@ -80,7 +80,7 @@ public final class ConnectFailures {
     }
 
     static String describe(Throwable failure, Throwable reason) {
-        return messageOf(failure) + (reason == failure ? "" : ": " + messageOf(reason));
+        return messageOf(failure) + (messageOf(failure).contains(messageOf(reason)) ? "" : ": " + messageOf(reason));
     }
 
     /** Some failures of a socket, such as {@code ClosedChannelException}, have no message. */

@@ -26,10 +26,7 @@ final class OldPrimaryPolicy {
 
     enum Decision {
         STAY,
-        /**
-         * Pass the same Sentinel's reply to {@code GET-MASTER-ADDR-BY-NAME} to {@link #decideWhetherToDisconnect}. Its
-         * reply to {@code SENTINEL MASTER} also names the primary, but can be outdated during a failover.
-         */
+        /** Pass the resolved addresses of that Sentinel's primary to {@link #decideWhetherToDisconnect}. */
         QUERY_ADDRESS,
         DISCONNECT,
         /** Keep the connection, because repeated disconnects have led back to the same address. */

@@ -42,11 +42,9 @@ class RedisEndpointConnectorTest {
         RedisURI uri = RedisURI.create("rediss-sentinel://localhost#main");
         uri.getSentinels().get(0).setSsl(false);
 
-        RedisURI copy = RedisEndpointConnector.copyUri(uri, uri.getSentinels(),
-                Duration.ofSeconds(2));
+        RedisURI sentinel = SentinelConnection.buildSentinelUri(uri, uri.getSentinels().get(0), Duration.ofSeconds(2));
 
-        assertThat(copy.isSsl()).isTrue();
-        assertThat(copy.getSentinels()).hasSize(1).noneMatch(RedisURI::isSsl);
+        assertThat(sentinel.isSsl()).isFalse();
     }
 
     @ParameterizedTest
