@@ -20,10 +20,13 @@ import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.FaultProxy;
 import io.redislock.testsupport.FreePort;
 import io.redislock.testsupport.RedisProxy;
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.SocketAddress;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.List;
 import java.util.stream.Stream;
@@ -80,8 +83,12 @@ class ReconnectSetupsTest {
         uri.getSentinels().forEach(sentinel -> sentinel.setSsl(false));
         RedisClient client = deployment.closeAfterTest(
                 RedisClient.create(deployment.resources(mapping(secure.port(), tlsPort)), uri));
-        client.setOptions(ClientOptions.builder()
-                .sslOptions(SslOptions.builder().trustManager(certificate.pem().toFile()).build()).build());
+        // Lettuce prepares TLS on the event loop, which must read neither the certificate nor a seed from a file.
+        byte[] trusted = Files.readAllBytes(certificate.pem());
+        SecureRandom random = SecureRandom.getInstance("SHA1PRNG");
+        random.setSeed(1);
+        client.setOptions(ClientOptions.builder().sslOptions(SslOptions.builder().sslContext(ssl ->
+                ssl.secureRandom(random).trustManager(new ByteArrayInputStream(trusted))).build()).build());
         RedisLock held = deployment.locks(ReactiveRedisLocks.builder(client)).acquire("held").block(Await.PATIENCE);
 
         sentinels.forEach(front -> front.refuse(true));
