@@ -117,8 +117,7 @@ class HealthyPrimaryTest {
     @ParameterizedTest
     @ValueSource(ints = {2, 3})
     void aStrayThatKnowsOtherSentinelsWinsNoTie(int count) {
-        deployment.closeAfterTest(EmbeddedRedis.start("replicaof 127.0.0.1 " + primary.port()));
-        Await.until("it has a replica", () -> deployment.adminConnection(primary).info().contains("slave0:"));
+        addReplica(primary);
         startSentinels(count, 0);
         Instance running = new Instance("running", ProtocolVersion.RESP3);
         EmbeddedRedis stray = deployment.closeAfterTest(EmbeddedRedis.start());
@@ -140,6 +139,45 @@ class HealthyPrimaryTest {
         assertThat(deployment.adminConnection(stray).dbsize()).isZero();
     }
 
+    @ParameterizedTest(name = "it rejects writes while only the stray answers: {0}")
+    @ValueSource(booleans = {false, true})
+    void aFailedDialDoesNotLeadToTheStray(boolean rejects) {
+        startSentinels(2, 0);
+        Instance running = new Instance("running", ProtocolVersion.RESP3);
+        EmbeddedRedis stray = strayWithReplica();
+        if (rejects) {
+            stop(sentinels.get(0));
+        }
+        restart(sentinels.get(1), reaching(stray.port(), 0));
+        LoggedLines log = deployment.closeAfterTest(new LoggedLines());
+
+        deployment.adminConnection(primary).configSet("min-replicas-to-write", rejects ? "1" : "0");
+        network.refuse(!rejects);
+        network.cut();
+        running.locks.acquire("other", LocksFixture.PATIENT.commandTimeout(Duration.ofSeconds(2)))
+                .onErrorComplete().block(Await.PATIENCE);
+        Await.until("a dial has failed", () -> !log.with("Redis cannot be reached").isEmpty());
+        deployment.adminConnection(primary).configSet("min-replicas-to-write", "0");
+        network.refuse(false);
+
+        Deployment.awaitLock(running.locks, "key");
+        Deployment.assertStillHeld(running.held);
+        assertThat(deployment.adminConnection(stray).dbsize()).isZero();
+    }
+
+    @Test
+    void aTieLeadsAwayFromAReplica() {
+        startSentinels(2, 0);
+        Instance running = new Instance("running", ProtocolVersion.RESP3);
+        EmbeddedRedis other = strayWithReplica();
+        restart(sentinels.get(1), reaching(other.port(), 0));
+
+        deployment.adminConnection(primary).replicaof(other.host(), other.port());
+
+        running.locks.acquireOrFail("later").block(Await.PATIENCE);
+        assertThat(deployment.adminConnection(other).exists("later")).isOne();
+    }
+
     @ParameterizedTest
     @CsvSource({"'', main, NOAUTH", "mistyped@, main, WRONGPASS", "secret@, mian, No such master"})
     void aFailedStartNamesItsCause(String password, String name, String cause) {
@@ -152,6 +190,17 @@ class HealthyPrimaryTest {
         assertThatThrownBy(() -> deployment.locks(uri)).isInstanceOf(RedisConnectionException.class)
                 .hasMessageContainingAll(name, ":" + front.port(), cause)
                 .hasMessageNotContainingAny("mistyped", "secret");
+    }
+
+    private EmbeddedRedis strayWithReplica() {
+        EmbeddedRedis stray = deployment.closeAfterTest(EmbeddedRedis.start());
+        addReplica(stray);
+        return stray;
+    }
+
+    private void addReplica(EmbeddedRedis server) {
+        deployment.closeAfterTest(EmbeddedRedis.start("replicaof 127.0.0.1 " + server.port()));
+        Await.until("it has a replica", () -> deployment.adminConnection(server).info().contains("slave0:"));
     }
 
     private void startSentinels(int count, int epoch) {
