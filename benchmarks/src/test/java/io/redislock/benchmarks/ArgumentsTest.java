@@ -27,7 +27,7 @@ class ArgumentsTest {
 
     @Test
     void allIsEverySuite() {
-        assertThat(((Arguments.Run) Arguments.of("all")).suites()).hasSize(21);
+        assertThat(((Arguments.Run) Arguments.of("all")).suites()).hasSize(23);
     }
 
     @Test

@@ -89,6 +89,20 @@ class BenchmarksTest {
     }
 
     @Test
+    void workThatComputesIsComparedWithRedissonAndNoLock() {
+        assertThat(benchmarks.run("computing", "--seconds", "1")).isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(9).contains("0.2 ms", "unlocked", "redisson");
+    }
+
+    @Test
+    void aLargeResponseIsComparedWithRedissonAndNoLock() {
+        assertThat(benchmarks.run("json", "--seconds", "1")).isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8)).contains("16 in flight", "of unlocked", "redisson");
+    }
+
+    @Test
     void waitingForAReplicaIsComparedWithTheOrdinaryLock() {
         assertThat(benchmarks.run("replicas", "--seconds", "1")).isZero();
 

@@ -1,6 +1,8 @@
 package io.redislock.benchmarks.clients;
 
 import io.redislock.spring.boot.Locked;
+import java.util.List;
+import java.util.stream.IntStream;
 import org.springframework.boot.Banner;
 import org.springframework.boot.WebApplicationType;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
@@ -12,15 +14,22 @@ import org.springframework.web.bind.annotation.PathVariable;
 import org.springframework.web.bind.annotation.RestController;
 import reactor.core.publisher.Mono;
 
-/** A WebFlux service with Actuator. Its routes do the same GET: without a lock, with ours, and with Redisson's. */
+/** A WebFlux service with Actuator. It has each route without a lock, with ours, and with Redisson's. */
 @EnableAutoConfiguration
 @RestController
 public class EndpointApplication {
 
-    /** The body of every response. */
+    /** One record of a large response. */
+    public record Item(long id, String name, String description, double price, int stock, boolean available) {
+    }
+
+    /** The body of every small response. */
     public static final String VALUE = "in stock";
 
     private static final String KEY = "benchmark:stock";
+    private static final List<Item> ITEMS = IntStream.range(0, 1_000)
+            .mapToObj(i -> new Item(i, "Item " + i, "The description of item " + i, i * 1.07, i % 50, i % 50 > 0))
+            .toList();
 
     private final ReactiveStringRedisTemplate redis;
     private final LockClient redisson;
@@ -54,6 +63,22 @@ public class EndpointApplication {
     @GetMapping("/redisson/{id}")
     public Mono<String> lockedByRedisson(@PathVariable String id) {
         return redisson.withLock(LockLibrary.REDISSON.key("item:" + id), Mono.defer(this::read));
+    }
+
+    @GetMapping("/json/unlocked/{id}")
+    public Mono<List<Item>> unlockedItems(@PathVariable String id) {
+        return Mono.just(ITEMS);
+    }
+
+    @GetMapping("/json/reactive-redis-lock/{id}")
+    @Locked("'benchmark:reactive-redis-lock:item:' + #id")
+    public Mono<List<Item>> lockedItems(@PathVariable String id) {
+        return Mono.just(ITEMS);
+    }
+
+    @GetMapping("/json/redisson/{id}")
+    public Mono<List<Item>> itemsLockedByRedisson(@PathVariable String id) {
+        return redisson.withLock(LockLibrary.REDISSON.key("item:" + id), Mono.just(ITEMS));
     }
 
     private Mono<String> read() {

@@ -29,9 +29,9 @@ public final class HttpLoad implements AutoCloseable {
     private final List<Connection> connections;
     private final String ending;
 
-    /** @param body of every response; any status but 200 fails the load */
-    public HttpLoad(int port, int connections, String body) {
-        this.ending = "\r\n\r\n" + body;
+    /** @param ending the last characters of every response; any status but 200 fails the load */
+    public HttpLoad(int port, int connections, String ending) {
+        this.ending = ending;
         this.connections = Stream.generate(() -> new Connection(port)).limit(connections).toList();
     }
 
@@ -82,7 +82,7 @@ public final class HttpLoad implements AutoCloseable {
     private final class Connection {
 
         private final Socket socket;
-        private final byte[] buffer = new byte[1024];
+        private final byte[] buffer = new byte[128 * 1024];
 
         Connection(int port) {
             try {

@@ -13,23 +13,23 @@ import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
 
-/** What a lock costs a WebFlux endpoint that is called over HTTP. */
-final class EndpointSuite implements Suite {
+/**
+ * What a lock costs a WebFlux endpoint that is called over HTTP.
+ *
+ * @param path what precedes the name of each route
+ * @param ending the last characters of each response
+ */
+record EndpointSuite(String name, String description, String path, int connections, String ending) implements Suite {
 
-    private static final int CONNECTIONS = 64;
+    static final Suite SMALL = new EndpointSuite("endpoint",
+            "a WebFlux endpoint over HTTP, unlocked, with @Locked and with Redisson: requests per second, latency",
+            "", 64, EndpointApplication.VALUE);
+    static final Suite JSON = new EndpointSuite("json", "the same for an endpoint that returns 1,000 records as JSON",
+            "json/", 16, "}]");
+
     private static final String UNLOCKED = "unlocked";
     private static final List<String> ROUTES =
             List.of(UNLOCKED, LockLibrary.REACTIVE_REDIS_LOCK.label(), LockLibrary.REDISSON.label());
-
-    @Override
-    public String name() {
-        return "endpoint";
-    }
-
-    @Override
-    public String description() {
-        return "a WebFlux endpoint over HTTP, unlocked, with @Locked and with Redisson: requests per second, latency";
-    }
 
     @Override
     public int usualSeconds() {
@@ -43,21 +43,21 @@ final class EndpointSuite implements Suite {
         try (ContenderProcess service = ContenderProcess.start(bench.uri(), "512m")) {
             service.order("serve " + LockLibrary.REDISSON);
             int port = Integer.parseInt(service.answer("serving")[0]);
-            try (HttpLoad load = new HttpLoad(port, CONNECTIONS, EndpointApplication.VALUE)) {
-                Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.perSecond(route, 2 * turn));
+            try (HttpLoad load = new HttpLoad(port, connections, ending)) {
+                Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.perSecond(path + route, 2 * turn));
                 Map<String, List<Double>> rates =
-                        Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.perSecond(route, turn));
+                        Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.perSecond(path + route, turn));
                 addRates(bench.results(), rates);
                 double slowest = rates.values().stream().mapToDouble(Samples::median).min().orElseThrow();
                 int sustained = (int) Math.ceil(slowest / 2);
-                Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.latencies(route, sustained, turn))
+                Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.latencies(path + route, sustained, turn))
                         .forEach((route, turns) -> addLatencies(bench.results(), route, sustained, turns));
             }
         }
     }
 
     private void addRates(Results results, Map<String, List<Double>> rates) {
-        Setting setting = Setting.inFlight(CONNECTIONS);
+        Setting setting = Setting.inFlight(connections);
         List<Double> unlocked = rates.getOrDefault(UNLOCKED, List.of());
         rates.forEach((route, turns) -> {
             results.add(row("requests", route, setting, Samples.median(turns), "requests/s"));
