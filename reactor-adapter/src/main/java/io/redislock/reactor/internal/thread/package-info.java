@@ -8,8 +8,9 @@
  *
  * <p><b>The application's code</b> is called only through two classes of the package {@code holding}, which both use an
  * {@code InlineOrOffloadExecutor}. {@code CallbackThreadChooser} keeps that code off the timers, and within the
- * {@code EventLoopBudget} of an event loop. {@code LossNotifier} gives each handler of a loss its own
- * task. A grant is moved from the event loop to another thread only once its lease is being renewed.
+ * {@code EventLoopBudget} of an event loop, whose {@code ProcessorDemand} decides when signals need more threads.
+ * {@code LossNotifier} gives each handler of a loss its own task. A grant is moved from the event loop to another
+ * thread only once its lease is being renewed.
  */
 @NullMarked
 package io.redislock.reactor.internal.thread;

@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.tracing;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.thread.EventLoopBudget;
 import io.redislock.reactor.internal.thread.LibraryThreads;
+import io.redislock.reactor.internal.thread.OffloadedTask;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import reactor.core.scheduler.Schedulers;
@@ -18,8 +19,9 @@ import reactor.util.context.ContextView;
  * runs the task in the trace in which the wrapper was created, and each instance holds one such wrapper. The agent's
  * instrumentation of operators is not enough, because it restores a trace only during signals, and never clears one.
  *
- * <p>Switch to the remembered trace only on a connection's event loop, or on the configured scheduler. Some agents
- * clear the thread's trace when the wrapper returns, so any other thread could lose a trace of its own.
+ * <p>Switch to the remembered trace only on a connection's event loop, in an {@link OffloadedTask}, or on the
+ * configured scheduler. Some agents clear the thread's trace when the wrapper returns, so any other thread could lose a
+ * trace of its own.
  */
 public final class CallerTracingContext {
 
@@ -80,11 +82,11 @@ public final class CallerTracingContext {
 
     public static Runnable bindToCallerTrace(ContextView call, Runnable step) {
         CallerTracingContext trace = call.getOrDefault(CallerTracingContext.class, null);
-        return trace == null ? step : () -> trace.runInTraceIfOnEventLoop(step);
+        return trace == null ? step : () -> trace.runInTraceIfOnLibraryThread(step);
     }
 
-    public void runInTraceIfOnEventLoop(Runnable step) {
-        if (EventLoopBudget.isOnEventLoop()) {
+    public void runInTraceIfOnLibraryThread(Runnable step) {
+        if (EventLoopBudget.isOnEventLoop() || OffloadedTask.isRunning()) {
             runInTrace(step);
         } else {
             step.run();
