@@ -4,8 +4,8 @@
  *
  * <p>Read {@code RepeatableInvocation} first: it keeps advice outside the lock from skipping the lock on a second
  * subscription. {@code ContextAndCancellationBridge} keeps advice inside the lock from letting the method outlast the
- * lock. {@code ProxyIntrospection} unwraps proxies, and {@code ReactiveResultType} converts a method's result to and
- * from a publisher.
+ * lock. {@code ProxyIntrospection} unwraps proxies, {@code MockDetector} recognizes test doubles, and
+ * {@code ReactiveResultType} converts a method's result to and from a publisher.
  *
  * <p>Of the starter's other internal packages, this one depends only on {@code coroutine}.
  */

@@ -9,7 +9,7 @@
  * <p>The <i>body</i> is the transactional method itself, without the begin, commit or rollback around it. A cancelled
  * or failed body has <i>stopped</i> once {@code subscribe()} on its publisher has returned, and its coroutines and
  * finishing work have ended. The return matters because its synchronous code runs inside that call. A <i>blocking</i>
- * transaction is bound to a thread, as with JDBC or JPA.
+ * transaction is bound to a thread, as with JDBC or JPA, and needs only the {@link LostLockCommitVeto}.
  *
  * <p>{@code GuardedTransaction} and {@code LockInsideTransactionWarnings} are also keys in the Reactor context, which
  * only the starter reads.

@@ -1,12 +1,12 @@
-package io.redislock.spring.boot.internal.audit;
+package io.redislock.spring.boot.internal.advice;
 
 import java.lang.reflect.Method;
 
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.util.ClassUtils;
 
-/** Recognizes test doubles, which are exempt from the audit, without depending on any test library. */
-final class MockDetector {
+/** Recognizes test doubles, which the starter leaves alone, without depending on any test library. */
+public final class MockDetector {
 
     private static final String BEAN_OVERRIDE_REGISTRY_NAME =
             "org.springframework.test.context.bean.override.internalBeanOverrideRegistry";
@@ -14,7 +14,7 @@ final class MockDetector {
     private MockDetector() {
     }
 
-    static boolean isMock(Object bean) {
+    public static boolean isMock(Object bean) {
         return isMockitoMock(bean) || isMockKMock(bean);
     }
 
@@ -23,7 +23,7 @@ final class MockDetector {
      * does not mark. A fake keeps the replaced bean's definition, whereas a singleton that the application registers by
      * hand normally has none.
      */
-    static boolean mayBeTestBeanOverride(ConfigurableListableBeanFactory beans, String name) {
+    public static boolean mayBeTestBeanOverride(ConfigurableListableBeanFactory beans, String name) {
         return beans.containsLocalBean(BEAN_OVERRIDE_REGISTRY_NAME) && beans.containsBeanDefinition(name);
     }
 
