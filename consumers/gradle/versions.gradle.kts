@@ -12,6 +12,8 @@ fun resolve(classpath: String, declared: List<Any>): Set<String> {
     configuration.attributes.addAllLater(configurations[classpath].attributes)
     return configuration.incoming.resolutionResult.allDependencies.map {
         if (it is UnresolvedDependencyResult) throw it.failure
+        // Gradle would fetch each new release's metadata, which fails a build that verifies its dependencies.
+        check(it.from.moduleVersion?.group != bom.group || ",)" !in it.requested.displayName) { "Open range: $it" }
         (it as ResolvedDependencyResult).selected.moduleVersion.toString()
     }.toSortedSet()
 }
@@ -39,6 +41,7 @@ fun Element.text(tag: String): String? = getElementsByTagName(tag).item(0)?.text
 fun requiredByPom(artifact: String): Set<String> {
     val pom = configurations.detachedConfiguration(dependencies.create("$artifact:${bom.version}@pom")).singleFile
     val document = DocumentBuilderFactory.newInstance().newDocumentBuilder().parse(pom)
+    check(document.documentElement.hasAttribute("xmlns")) { "The POM of $artifact has no namespace" }
     val entries = document.getElementsByTagName("dependency")
     return List(entries.length) { entries.item(it) as Element }
         .filter { it.text("scope") != "provided" && it.text("optional") != "true" }
