@@ -146,7 +146,8 @@ class UnreachableTest {
     @Test
     @Tag("slow")
     void workThatBlocksTheEventLoopIsSaidToDoSo() {
-        String message = FIXTURE.locks().withLock(key, LocksFixture.PATIENT.commandTimeout(Duration.ofSeconds(3)),
+        ReactiveRedisLocks locks = FIXTURE.locksOnAFreshLoop();
+        String message = locks.withLock(key, LocksFixture.PATIENT.commandTimeout(Duration.ofSeconds(3)),
                 lock -> {
                     CompletableFuture<Boolean> extension = lock.extend(EXPIRY).toFuture();
                     while (!extension.isDone()) {

@@ -117,7 +117,7 @@ class AutomaticContextPropagationTest {
 
     @Test
     void eventLoopOfLettuceHasTheTraceOfEachCallAndNoneAfterIt() {
-        ReactiveRedisLocks locks = FIXTURE.locks();
+        ReactiveRedisLocks locks = FIXTURE.locksOnAFreshLoop();
         String key = FIXTURE.freshKey();
         List<String> threads = new CopyOnWriteArrayList<>();
         Function<RedisLock, Mono<String>> work = lock -> {

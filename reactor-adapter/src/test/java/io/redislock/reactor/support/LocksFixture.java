@@ -239,6 +239,14 @@ public final class LocksFixture implements BeforeAllCallback, AfterEachCallback,
         return made;
     }
 
+    /** Locks on an event loop that has seen no key yet, so that the signals of a single key stay on it. */
+    public ReactiveRedisLocks locksOnAFreshLoop() {
+        ReactiveRedisLocks made =
+                ReactiveRedisLocks.builder(client(server.uri(), ClientOptions.create())).defaults(PATIENT).build();
+        afterEach.push(() -> made.close().block(Await.PATIENCE));
+        return made;
+    }
+
     /** A further client, shut down after the test. */
     public RedisClient client(String uri, ClientOptions options) {
         return client(RedisURI.create(uri), options);

@@ -57,7 +57,7 @@ class SignalThreadTest {
 
     @Test
     void withoutASchedulerSignalsArriveOnLettucesEventLoop() {
-        everythingArrivesOn(EVENT_LOOP, FIXTURE.locks());
+        everythingArrivesOn(EVENT_LOOP, FIXTURE.locksOnAFreshLoop());
     }
 
     @Test

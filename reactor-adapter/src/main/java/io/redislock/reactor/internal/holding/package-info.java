@@ -34,7 +34,7 @@
  * until Redis replies or the key has expired. The first local waiter inherits the lease
  * ({@link HolderRelease#handOnTo}) if all of the following are true:
  * <ul>
- *   <li>The work has succeeded on an event loop, or a coroutine has returned.
+ *   <li>The work has succeeded on an event loop or in an offloaded task, or a coroutine has returned.
  *   <li>The time slice of this process has not ended.
  *   <li>The waiter's options match the holder's, and at least 95% of the expiry is left.
  *   <li>The lock is not a read lock, a permit, a fenced lock or the lock of a cache entry.

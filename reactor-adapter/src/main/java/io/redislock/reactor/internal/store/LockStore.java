@@ -94,10 +94,10 @@ public interface LockStore {
     }
 
     /**
-     * Runs a task where answers for this key arrive, once the present event loop has finished what it runs now. Returns
-     * false, and runs nothing, when that is not possible.
+     * Runs a task where answers for this key arrive, once the present event loop or offloaded task has finished what it
+     * runs now. Returns false, and runs nothing, when that is not possible.
      *
-     * @param fromAnyThread whether the present thread may be one without an event loop, whose end is not awaited
+     * @param fromAnyThread whether the present thread may be any other, whose end is not awaited
      */
     default boolean afterwards(LockKey key, boolean fromAnyThread, Runnable task) {
         return false;
