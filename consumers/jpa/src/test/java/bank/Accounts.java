@@ -1,6 +1,7 @@
 package bank;
 
 import jakarta.persistence.EntityManager;
+import java.util.concurrent.Callable;
 import org.springframework.stereotype.Service;
 import org.springframework.transaction.annotation.Transactional;
 
@@ -24,6 +25,12 @@ class Accounts {
 
     public long deposit(long id, long amount) {
         return find(id).add(amount);
+    }
+
+    public long depositAndCall(long id, long amount, Callable<?> service) throws Exception {
+        long balance = deposit(id, amount);
+        service.call();
+        return balance;
     }
 
     public long depositTo(Account account, long amount) {

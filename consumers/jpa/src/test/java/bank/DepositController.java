@@ -5,6 +5,7 @@ import static io.redislock.RedisLockException.unavailable;
 
 import io.redislock.RedisLockException;
 import io.redislock.reactor.BlockingLocks;
+import org.slf4j.LoggerFactory;
 import org.springframework.http.ProblemDetail;
 import org.springframework.web.bind.annotation.ExceptionHandler;
 import org.springframework.web.bind.annotation.PathVariable;
@@ -25,7 +26,8 @@ record DepositController(BlockingLocks blocking, Accounts accounts) {
         if (busy().or(unavailable()).test(failure)) {
             return ProblemDetail.forStatus(busy().test(failure) ? 409 : 503);
         }
-        throw failure; // 500, because the work has begun
+        LoggerFactory.getLogger(getClass()).error("Locked work has failed", failure);
+        return ProblemDetail.forStatus(500); // the work has begun
     }
     // end
 }

@@ -39,6 +39,10 @@ final class Instance implements AutoCloseable {
         return context.getBean(type);
     }
 
+    void publish(Object event) {
+        context.publishEvent(event);
+    }
+
     long openAccount() {
         long id = LAST_ACCOUNT.incrementAndGet();
         bean(JdbcTemplate.class).update("INSERT INTO account VALUES (?, 0)", id);

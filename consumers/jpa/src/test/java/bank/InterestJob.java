@@ -14,7 +14,7 @@ record InterestJob(BlockingLocks blocking, Accounts accounts) {
     // snippet: void-job
     @Scheduled(cron = "0 0 4 * * *", zone = "UTC")
     void addInterest() {
-        var once = blocking.defaults().noWait().holdAtLeast(Duration.ofMinutes(10));
+        var once = blocking.defaults().noWait().holdAtLeast(Duration.ofHours(12));
         try {
             blocking.runWithLock("interest", once, lock -> accounts.addInterest());
         } catch (RedisLockException failure) {

@@ -7,7 +7,6 @@ import static org.mockito.Mockito.mock;
 import static org.mockito.Mockito.verifyNoInteractions;
 import static org.mockito.Mockito.when;
 
-import io.redislock.LockLostException;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
@@ -56,7 +55,7 @@ class LockFailuresTest {
             return 5L;
         });
 
-        assertThat(deposit()).failure().hasCauseInstanceOf(LockLostException.class);
+        assertThat(deposit()).hasStatus(500).bodyText().doesNotContain(KEY);
     }
 
     @Test
@@ -64,7 +63,7 @@ class LockFailuresTest {
         locks.makeBusy("inner");
         when(accounts.deposit(7, 5)).then(call -> blocking.withLock("inner", lock -> 5L));
 
-        assertThat(deposit()).failure().hasCauseInstanceOf(LockNotAcquiredException.class);
+        assertThat(deposit()).hasStatus(500).bodyText().doesNotContain("inner");
     }
 
     @Test

@@ -2,16 +2,26 @@ package bank;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
+import io.redislock.LockLostException;
+import io.redislock.reactor.BlockingLocks;
+import io.redislock.reactor.LockCallable;
+import io.redislock.reactor.ReactiveRedisLocks;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
 import org.hibernate.LazyInitializationException;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.springframework.transaction.support.TransactionTemplate;
 import redis.embedded.RedisServer;
 import redis.embedded.ports.EphemeralPortProvider;
 
@@ -59,6 +69,46 @@ class TwoInstancesTest {
         second.bean(InterestJob.class).addInterest();
 
         assertThat(first.balance(id)).isOne();
+        // An instance whose scheduler is busy triggers late.
+        assertThat(second.bean(ReactiveRedisLocks.class).inspect("interest").block().holders().get(0).remaining())
+                .hasValueSatisfying(left -> assertThat(left).isGreaterThan(Duration.ofHours(11)));
+    }
+
+    @ParameterizedTest(name = "on the calling thread: {0}, ends at the interrupt: {1}")
+    @CsvSource({"true, false", "true, true", "false, false", "false, true"})
+    void transactionOfALostLockLeavesTheNextHoldersDeposit(boolean onCallingThread, boolean interruptible) {
+        ReactiveRedisLocks locks = first.bean(ReactiveRedisLocks.class);
+        ReactiveRedisLocks others = second.bean(ReactiveRedisLocks.class);
+        var ended = new CompletableFuture<Void>();
+        LockCallable<Long> work = lock -> {
+            try {
+                return accounts.depositAndCall(id, 1, () -> {
+                    // Like a socket, join() ignores the interrupt.
+                    others.release(lock.key(), lock.value()).then(lock.lost()).toFuture()
+                            .thenComposeAsync(loss -> second.post("/accounts/" + id + "/deposits/100")).join();
+                    return interruptible && new CountDownLatch(1).await(1, TimeUnit.MINUTES);
+                });
+            } finally {
+                ended.complete(null);
+            }
+        };
+
+        assertThatThrownBy(onCallingThread ? () -> BlockingLocks.of(locks).withLock("account:" + id, work::call)
+                : () -> locks.withLockCallable("account:" + id, work).block()).isInstanceOf(LockLostException.class);
+
+        assertThat(ended).succeedsWithin(Instance.PATIENCE);
+        assertThat(first.balance(id)).isEqualTo(100);
+    }
+
+    @Test
+    void asyncListenersSaveAllTheirWrites() {
+        IntStream.range(0, 40).mapToObj(n -> n % 2 == 0 ? first : second).map(bank -> bank.request(() ->
+                bank.bean(TransactionTemplate.class).execute(status -> {
+                    bank.publish(new Bonuses.Earned(id));
+                    return "published";
+                }))).toList().forEach(CompletableFuture::join);
+
+        await().atMost(Instance.PATIENCE).until(() -> first.balance(id) == 40);
     }
 
     @ParameterizedTest

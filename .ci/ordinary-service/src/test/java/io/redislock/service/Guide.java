@@ -18,9 +18,9 @@ final class Guide {
     private static final Map<String, String> SHORTER_PERIODS = Map.of(
             "0 0 3 * * *", "*/2 * * * * *",
             "0 0 4 * * *", "*/2 * * * * *",
-            "atLeast = \"10m\"", "atLeast = \"1s\"",
+            "atLeast = \"12h\"", "atLeast = \"1s\"",
             "atLeast = \"5m\"", "atLeast = \"2s\"",
-            "holdAtLeast(Duration.ofMinutes(10))", "holdAtLeast(Duration.ofSeconds(1))",
+            "holdAtLeast(Duration.ofHours(12))", "holdAtLeast(Duration.ofSeconds(1))",
             "holdAfter = \"5m\"", "holdAfter = \"1s\"");
 
     private static final String FINISH_METHODS = "finish-methods-on-cancel";

@@ -141,10 +141,10 @@ class LockedMistakesTest {
         Contexts.on(RedisServer.shared()).withBean(Blocking.class).run(context -> {
             assertThat(context).hasFailed();
             assertThat(new LocksNotStartedFailureAnalyzer().analyze(context.getStartupFailure()).getAction())
-                    .startsWith("If a framework calls the method itself, as it does a message listener, keep its")
+                    .startsWith("Replace @Locked with BlockingLocks.of(locks)")
                     .contains("locks.withLock(key, lock -> work()).block()",
                             "must also retry when the lock is busy or unavailable", "docs/consumers.md",
-                            "If the work blocks, replace @Locked with BlockingLocks.of(locks)", "docs/blocking.md",
+                            "as it does a message listener, keep its signature", "docs/blocking.md",
                             "only if it never blocks and its caller subscribes to the result")
                     .endsWith("If nothing subscribes, the method never runs.");
         });

@@ -40,7 +40,7 @@ class DocumentedCodeTest {
     @ParameterizedTest
     @CsvSource({
         "run-command, mvn -q -Pquickstart verify",
-        "test-command, mvn -B verify",
+        "test-command, mvn -B -ntp verify",
         "webflux-command, mvn -q -Pwebflux verify",
         "pipelines-command, mvn -q -Ppipelines verify",
         "coroutines-command, mvn -q -Pkotlin-coroutines verify",

@@ -26,7 +26,8 @@ class FirstLockTest {
             String redisUri = redis.uri();
             // snippet: first
             RedisClient client = RedisClient.create(redisUri); // redis://localhost:6379
-            ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client).drainTimeout(Duration.ofSeconds(20)).build();
+            ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client)
+                    .keyPrefix("lock:").drainTimeout(Duration.ofSeconds(20)).build();
 
             Mono<Receipt> receipt =
                     locks.withLock("order:123", locks.defaults().finishOnCancel(), lock -> charge(order));

@@ -33,7 +33,7 @@ class Jobs {
 
     // Cron: every night at three.
     @Scheduled(cron = "0 0 3 * * *", zone = "UTC")
-    @Locked(value = "'invoices'", skipIfBusy = true, atLeast = "10m", finishOnCancel = true)
+    @Locked(value = "'invoices'", skipIfBusy = true, atLeast = "12h", finishOnCancel = true)
     public Mono<Void> invoices() {
         return tasks.sendInvoices();
     }
@@ -55,7 +55,7 @@ class Jobs {
     // Blocking work, every night at four.
     @Scheduled(cron = "0 0 4 * * *", zone = "UTC")
     public Mono<Integer> archive() {
-        LockOptions once = locks.defaults().noWait().holdAtLeast(Duration.ofMinutes(10)).finishOnCancel();
+        LockOptions once = locks.defaults().noWait().holdAtLeast(Duration.ofHours(12)).finishOnCancel();
         return locks.withLockCallable("archive", once, lock -> tasks.archiveWithJdbc()).onErrorComplete(busy());
     }
 }

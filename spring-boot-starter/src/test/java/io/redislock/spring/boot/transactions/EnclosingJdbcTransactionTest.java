@@ -66,8 +66,8 @@ class EnclosingJdbcTransactionTest {
     void lockOnTheCallingThreadIsLoggedOnlyForItsEarlyRelease(CapturedOutput output) {
         run(locks -> transaction.execute(status -> BlockingLocks.of(locks).withLock("a", lock -> "written")));
 
-        assertThat(FlushedLog.read(output)).containsOnlyOnce(WARNING).contains("begin the transaction inside it")
-                .doesNotContain("another thread");
+        assertThat(FlushedLog.read(output)).containsOnlyOnce(WARNING)
+                .contains("begin the transaction inside it", "@Order(0)").doesNotContain("another thread");
     }
 
     @Test
@@ -106,7 +106,22 @@ class EnclosingJdbcTransactionTest {
                     }
                 })));
 
-        assertThat(FlushedLog.read(output)).doesNotContain(WARNING, "afterCompletion threw");
+        assertThat(FlushedLog.read(output)).doesNotContain(WARNING, "afterCompletion threw", "@Async");
+    }
+
+    @Test
+    void lockOnTheCallingThreadAfterTheCompletionIsLoggedOnceForItsLostWrites(CapturedOutput output) {
+        run(locks -> transaction.executeWithoutResult(status ->
+                TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+
+                    @Override
+                    public void afterCompletion(int outcome) {
+                        BlockingLocks.of(locks).withLock("a", lock -> "written");
+                        BlockingLocks.of(locks).withLock("b", lock -> "written");
+                    }
+                })));
+
+        assertThat(FlushedLog.read(output)).doesNotContain(WARNING).containsOnlyOnce("make the listener @Async");
     }
 
     @Test

@@ -54,7 +54,7 @@ final class ScheduledJobWarnings {
             warnings.warnUnlessSuppressed(LockedMethodWarnings.REPEATED_JOB,
                     "the other instances wait for the lock of this cron job, so "
                     + "each of them runs it in turn", "To run it once, set skipIfBusy = true and no waitAtMost, and "
-                    + "set atLeast to more than the clock skew of your instances, but at most half the job's period.");
+                    + "set atLeast to half the job's period.");
         }
     }
 
@@ -88,7 +88,7 @@ final class ScheduledJobWarnings {
                 .ifPresent(period -> warnings.warnOnce(
                         attributeName + " is not shorter than the period of @Scheduled, " + period
                                 + ", so runs are skipped",
-                        "With cron, choose a value between the clock skew of your instances and half that period. "
+                        "With cron, choose half that period. "
                                 + "Otherwise keep " + attributeName + " and use @Scheduled(fixedDelay = 1000)."));
     }
 
