@@ -168,8 +168,8 @@ class GuideTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"invoices, shop:invoices, 10", "prices, shop:prices, 5", "cleanup, shop:cleanup, 5",
-        "archive, shop:archive, 10"})
+    @CsvSource({"invoices, shop:invoices, 720", "prices, shop:prices, 5", "cleanup, shop:cleanup, 5",
+        "archive, shop:archive, 720"})
     void jobRunsOncePerPeriodWhetherItFailsOrNot(String job, String pacingKey, long minutes) {
         for (ShopInstance runner : List.of(first, second)) {
             ShopInstance other = runner == first ? second : first;
