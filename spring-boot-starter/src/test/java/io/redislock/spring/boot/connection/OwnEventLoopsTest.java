@@ -79,7 +79,8 @@ class OwnEventLoopsTest {
                     }
                     new StringRedisTemplate(factory).opsForValue().set("value", "written");
                     return new ReactiveStringRedisTemplate(factory).opsForValue().get("value").single();
-                }).repeatWhenEmpty(attempts -> attempts).toFuture()).succeedsWithin(Await.PATIENCE).isEqualTo("written");
+                }).repeatWhenEmpty(attempts -> attempts).toFuture())
+                        .succeedsWithin(Await.PATIENCE).isEqualTo("written");
             }
         });
     }
