@@ -10,6 +10,7 @@ import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.concurrent.locks.StampedLock;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 import reactor.blockhound.BlockHound;
 import reactor.blockhound.BlockingOperationError;
@@ -35,6 +36,12 @@ public final class BlockHoundSetup implements BlockHoundIntegration {
                 throw error;
             }
         });
+        builder.allowBlockingCallsInside(BlockHoundSetup.class.getName(), "blockOnPurpose");
+    }
+
+    /** For a test of what an application without BlockHound may do. */
+    public static <T> T blockOnPurpose(Supplier<T> code) {
+        return code.get();
     }
 
     /**
@@ -57,7 +64,7 @@ public final class BlockHoundSetup implements BlockHoundIntegration {
     }
 
     /** The calls seen since the last time this was asked. */
-    static Queue<BlockingOperationError> takeSeen() {
+    public static Queue<BlockingOperationError> takeSeen() {
         Queue<BlockingOperationError> seen = new ConcurrentLinkedQueue<>();
         for (BlockingOperationError error = SEEN.poll(); error != null; error = SEEN.poll()) {
             seen.add(error);

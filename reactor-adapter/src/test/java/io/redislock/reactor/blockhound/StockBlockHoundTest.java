@@ -13,6 +13,8 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ServiceLoader;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.ReentrantLock;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -66,8 +68,27 @@ class StockBlockHoundTest {
                 Flux.range(0, 4).flatMap(caller -> Flux.range(0, 200_000)
                         .doOnNext(each -> TimeSource.SYSTEM.schedule(() -> { }, Duration.ofMillis(each % 3)).dispose())
                         .subscribeOn(Schedulers.parallel())).blockLast(Await.PATIENCE);
+                contendInMovedWork(locks);
                 locks.close().block(Await.PATIENCE);
             }
+        }
+
+        private static void contendInMovedWork(ReactiveRedisLocks locks) {
+            ReentrantLock shared = new ReentrantLock();
+            AtomicBoolean contended = new AtomicBoolean();
+            Mono<Void> work = Mono.fromRunnable(() -> {
+                boolean moved = Thread.currentThread().getName().startsWith("redislock-overflow");
+                ReentrantLock lock = moved ? shared : new ReentrantLock();
+                lock.lock();
+                long start = System.nanoTime();
+                while (System.nanoTime() - start < Duration.ofMillis(2).toNanos()) {
+                    contended.compareAndSet(false, lock.hasQueuedThreads());
+                }
+                lock.unlock();
+            });
+            Flux.range(0, CALLERS)
+                    .flatMap(caller -> locks.withLock("key " + caller, lock -> work).repeat(() -> !contended.get()))
+                    .blockLast(Await.PATIENCE);
         }
     }
 }

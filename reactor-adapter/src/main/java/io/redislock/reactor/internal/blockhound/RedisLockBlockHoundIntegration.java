@@ -6,7 +6,8 @@ import reactor.blockhound.BlockHound;
 import reactor.blockhound.integration.BlockHoundIntegration;
 
 /**
- * Makes BlockHound tolerate the in-process locks that the library takes on threads that must not block.
+ * Makes BlockHound follow code that moves off an event loop, and tolerate the in-process locks that the library takes
+ * on threads that must not block.
  *
  * <p>Each of these locks is held for a few instructions, like a monitor. Unlike a monitor, it parks a thread that has
  * to wait, so BlockHound would report a blocking call whenever two threads contend for it. BlockHound's error would
@@ -16,6 +17,8 @@ public final class RedisLockBlockHoundIntegration implements BlockHoundIntegrati
 
     @Override
     public void applyTo(BlockHound.Builder builder) {
+        builder.addDynamicThreadPredicate(MovedCodePredicate::isOverflowThread)
+                .nonBlockingThreadPredicate(others -> others.or(new MovedCodePredicate()));
         // These methods take the lock on the queue of the JDK's scheduled executor. None of them runs a task, so the
         // exemption cannot hide a blocking call in a task.
         List.of("schedule", "cancel", "endIfIdle")

@@ -1,4 +1,4 @@
-/** The exemptions that this library needs from BlockHound, which finds them through {@code META-INF/services}. */
+/** The settings that this library needs in BlockHound, which finds them through {@code META-INF/services}. */
 @NullMarked
 package io.redislock.reactor.internal.blockhound;
 
