@@ -36,7 +36,7 @@ class StockBlockHoundTest {
         Path output = folder.resolve("output");
         try (EmbeddedRedis server = EmbeddedRedis.start()) {
             Process process = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "java").toString(),
-                    "-XX:TieredStopAtLevel=1", "-XX:+AllowRedefinitionToAddDeleteMethods",
+                    "-XX:TieredStopAtLevel=1", "-XX:ActiveProcessorCount=2", "-XX:+AllowRedefinitionToAddDeleteMethods",
                     "-cp", System.getProperty("java.class.path"), Program.class.getName(), server.uri())
                     .redirectErrorStream(true).redirectOutput(output.toFile()).start();
             try {

@@ -7,6 +7,7 @@ import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.thread.AsyncLogger;
+import io.redislock.reactor.internal.thread.LibraryThreads;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.reactor.support.LoggedLines;
 import io.redislock.testsupport.Await;
@@ -77,6 +78,15 @@ class StuckAppenderTest {
         assertThat(locks.close().toFuture()).succeedsWithin(Await.PATIENCE);
         flowing.complete(null);
         Await.until("no line is missing", () -> log.with("was lost").size() >= LOCKS);
+    }
+
+    @Test
+    void offloadedCodeDoesNotWaitForAWarning() {
+        Runnable warn = () -> AsyncLogger.of(StuckAppenderTest.class).warnSynchronouslyIfAllowed("a mistake");
+
+        assertThat(CompletableFuture.runAsync(warn, LibraryThreads.INSTANCE::runOnOtherThread))
+                .succeedsWithin(Await.PATIENCE);
+        assertThat(stuck).succeedsWithin(Await.PATIENCE);
     }
 
     @Test

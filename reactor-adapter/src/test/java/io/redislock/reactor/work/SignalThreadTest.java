@@ -81,24 +81,25 @@ class SignalThreadTest {
         everythingArrivesOn(SIGNALS + "-\\d+", FIXTURE.locks(client, builder -> builder.scheduler(SCHEDULER)));
     }
 
+    /** On one key, because slow signals of several keys would leave the event loop. */
     private void everythingArrivesOn(String threadName, ReactiveRedisLocks locks) {
+        RedisLock lock = locks.acquire(key).block(Await.PATIENCE);
+        assertThat(threadOf(lock.extend(EXPIRY))).as("extend of the handle").matches(threadName);
+        assertThat(threadOf(lock.release())).as("release of the handle").matches(threadName);
+        assertThat(locks.withLock(key, held -> Mono.just(Thread.currentThread().getName())).block())
+                .as("call of the work").matches(threadName);
+        assertThat(locks.withLockMany(key, held -> Mono.just(Thread.currentThread().getName()))
+                .blockLast()).as("call of the work of many").matches(threadName);
+
+        FIXTURE.redis().rpush(key, "a list");
+        assertThat(threadOf(locks.take(key, "ours", EXPIRY))).as("error of take").matches(threadName);
+        assertThat(threadOf(locks.acquire(key))).as("error of acquire").matches(threadName);
+        assertThat(threadOf(locks.query(key))).as("error of query").matches(threadName);
+        FIXTURE.redis().del(key);
+
         OPERATIONS.forEach((name, operation) ->
                 assertThat(threadOf(operation.apply(locks, key))).as(name).matches(threadName));
         assertThat(FIXTURE.exists(key)).as("the fifth took it").isTrue();
-
-        RedisLock lock = locks.acquire(FIXTURE.freshKey()).block(Await.PATIENCE);
-        assertThat(threadOf(lock.extend(EXPIRY))).as("extend of the handle").matches(threadName);
-        assertThat(threadOf(lock.release())).as("release of the handle").matches(threadName);
-        assertThat(locks.withLock(FIXTURE.freshKey(), held -> Mono.just(Thread.currentThread().getName())).block())
-                .as("call of the work").matches(threadName);
-        assertThat(locks.withLockMany(FIXTURE.freshKey(), held -> Mono.just(Thread.currentThread().getName()))
-                .blockLast()).as("call of the work of many").matches(threadName);
-
-        String list = FIXTURE.freshKey();
-        FIXTURE.redis().rpush(list, "a list");
-        assertThat(threadOf(locks.take(list, "ours", EXPIRY))).as("error of take").matches(threadName);
-        assertThat(threadOf(locks.acquire(list))).as("error of acquire").matches(threadName);
-        assertThat(threadOf(locks.query(list))).as("error of query").matches(threadName);
     }
 
     @Test

@@ -36,7 +36,7 @@ record TransactionState(Map<Object, Object> resources, @Nullable Set<Transaction
             try {
                 return iteration.get();
             } catch (ConcurrentModificationException changed) {
-                Thread.onSpinWait();
+                // Read it again.
             }
         }
     }
