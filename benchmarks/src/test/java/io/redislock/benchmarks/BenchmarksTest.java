@@ -96,6 +96,14 @@ class BenchmarksTest {
     }
 
     @Test
+    void requestsBesideAJobAreComparedWithRedisson() {
+        assertThat(benchmarks.run("mixed", "--only", "pages-64", "--seconds", "1")).isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(14)
+                .contains("own keys", "shared key", "p99", " 0 requests", "items/s", "redisson");
+    }
+
+    @Test
     void aLargeResponseIsComparedWithRedissonAndNoLock() {
         assertThat(benchmarks.run("json", "--seconds", "1")).isZero();
 

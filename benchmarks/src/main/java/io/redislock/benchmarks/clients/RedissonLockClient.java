@@ -26,10 +26,7 @@ final class RedissonLockClient implements KindsClient, BlockingClient {
 
     RedissonLockClient(RedisURI redis, Duration lease) {
         this.leaseMillis = lease.toMillis();
-        Config config = new Config();
-        // Its defaults, 16 and 32, are made for more processors: on two, fewer are faster.
-        config.setThreads(2 * Runtime.getRuntime().availableProcessors());
-        config.setNettyThreads(Runtime.getRuntime().availableProcessors());
+        Config config = RedissonThreads.ofThisJvm().newConfig();
         var server = config.useSingleServer()
                 .setAddress((redis.isSsl() ? "rediss://" : "redis://") + redis.getHost() + ":" + redis.getPort())
                 .setDatabase(redis.getDatabase())

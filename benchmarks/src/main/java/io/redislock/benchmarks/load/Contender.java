@@ -69,6 +69,8 @@ final class Contender {
                     Long.parseLong(words[5]));
             case "count" -> count(client, words[2], Integer.parseInt(words[3]), Double.parseDouble(words[4]),
                     Long.parseLong(words[5]));
+            case "mix" -> answer("mixed " + new MixedLoad(client, counter())
+                    .runBeside(Job.valueOf(words[2]), Double.parseDouble(words[3])).format());
             case "serve" -> answer("serving " + EndpointApplication.start(uri, client));
             case "call" -> answer("rate " + calls(client, library, Integer.parseInt(words[2]),
                     Boolean.parseBoolean(words[3]), Double.parseDouble(words[4])));
@@ -88,12 +90,17 @@ final class Contender {
         answer("granted " + load.perSecond() + " " + load.worstWaitMillis());
     }
 
-    private void count(LockClient client, String key, int callers, double seconds, long startNanos) {
+    private CounterLoad counter() {
         if (counter == null) {
             counter = new CounterLoad(uri);
         }
+        return counter;
+    }
+
+    private void count(LockClient client, String key, int callers, double seconds, long startNanos) {
+        CounterLoad load = counter();
         Load.sleep((startNanos - System.nanoTime()) / 1e9);
-        CounterLoad.Turn turn = counter.run(client, key, callers, seconds);
+        CounterLoad.Turn turn = load.run(client, key, callers, seconds);
         answer("counted " + turn.load().perSecond() + " " + turn.load().worstWaitMillis() + " " + turn.increments());
     }
 

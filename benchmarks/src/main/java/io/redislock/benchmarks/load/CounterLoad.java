@@ -22,13 +22,16 @@ public final class CounterLoad implements AutoCloseable {
     }
 
     @SuppressWarnings("deprecation") // reactive(): its successor came only with Lettuce 7.8
-    Turn run(LockClient locks, String key, int callers, double seconds) {
+    Mono<String> increment(String key) {
         var redis = connection.reactive();
         String counter = counterOf(key);
+        return Mono.defer(() -> redis.get(counter)).map(Long::parseLong).defaultIfEmpty(0L)
+                .flatMap(value -> redis.set(counter, Long.toString(value + 1)));
+    }
+
+    Turn run(LockClient locks, String key, int callers, double seconds) {
         LongAdder increments = new LongAdder();
-        Mono<String> increment = Mono.defer(() -> redis.get(counter)).map(Long::parseLong).defaultIfEmpty(0L)
-                .flatMap(value -> redis.set(counter, Long.toString(value + 1)))
-                .doOnNext(written -> increments.increment());
+        Mono<String> increment = increment(key).doOnNext(written -> increments.increment());
         GrantLoad load = GrantLoad.withLock(locks, key, increment, callers, seconds);
         return new Turn(load, increments.sum());
     }

@@ -5,6 +5,7 @@ import io.lettuce.core.RedisClient;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.lettuce.core.resource.ClientResources;
 import io.redislock.benchmarks.clients.LockLibrary;
+import io.redislock.benchmarks.clients.RedissonThreads;
 import io.redislock.reactor.ReactiveRedisLocks;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicLong;
@@ -51,9 +52,7 @@ interface RenewedLocks {
     }
 
     private static RenewedLocks redisson(Scenario scenario, List<String> uris) {
-        Config config = new Config(); // with as many threads as in the other suites
-        config.setThreads(2 * Runtime.getRuntime().availableProcessors());
-        config.setNettyThreads(Runtime.getRuntime().availableProcessors());
+        Config config = RedissonThreads.ofThisJvm().newConfig();
         if (scenario == Scenario.FROZEN_CLUSTER) {
             config.useClusterServers().addNodeAddress(uris.get(0));
         } else {

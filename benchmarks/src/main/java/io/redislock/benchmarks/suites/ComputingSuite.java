@@ -1,5 +1,7 @@
 package io.redislock.benchmarks.suites;
 
+import static io.redislock.benchmarks.load.Computation.compute;
+
 import io.redislock.benchmarks.clients.LockLibrary;
 import io.redislock.benchmarks.load.Load;
 import io.redislock.benchmarks.load.OpenClients;
@@ -7,8 +9,6 @@ import io.redislock.benchmarks.load.Rounds;
 import io.redislock.benchmarks.results.Row;
 import io.redislock.benchmarks.results.Samples;
 import io.redislock.benchmarks.results.Setting;
-import java.lang.management.ManagementFactory;
-import java.lang.management.ThreadMXBean;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -24,7 +24,6 @@ final class ComputingSuite implements Suite {
     private static final List<LockLibrary> LIBRARIES = List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON);
     private static final List<Workload> WORKLOADS = List.of(new Workload("0.2 ms in the work", 200_000, 0),
             new Workload("2 ms in the work", 2_000_000, 0), new Workload("2 ms after the result", 0, 2_000_000));
-    private static final ThreadMXBean THREADS = ManagementFactory.getThreadMXBean();
 
     private record Workload(String label, long nanosInside, long nanosAfter) {
 
@@ -66,16 +65,5 @@ final class ComputingSuite implements Suite {
                         .add(new Row(name(), "calls", library, setting, Samples.median(turns), "calls/s", null, null)));
             }
         }
-    }
-
-    /** Counts the thread's CPU time, because by the wall clock, more threads than processors would look faster. */
-    private static boolean compute(long nanos) {
-        if (nanos > 0) {
-            long end = THREADS.getCurrentThreadCpuTime() + nanos;
-            while (THREADS.getCurrentThreadCpuTime() < end) {
-                Thread.onSpinWait();
-            }
-        }
-        return true;
     }
 }

@@ -13,8 +13,8 @@ public final class Suites {
             new UncontendedSuite(), new HandoffSuite(), new WithLockSuite(), new ProcessesSuite(), new CounterSuite(),
             new WakeupSuite(), new IdleSuite(), new MemorySuite(), new ScaleSuite(), new KindsSuite(),
             new ReplicasSuite(), new OverheadSuite(), new UsingWhenSuite(), new BlockingSuite(), new AnnotationSuite(),
-            new ComputingSuite(), EndpointSuite.SMALL, EndpointSuite.JSON, new StartupSuite(), new StampedeSuite(),
-            new FailoverSuite(), new OverloadSuite(), new FleetSuite());
+            new ComputingSuite(), new MixedSuite(), EndpointSuite.SMALL, EndpointSuite.JSON, new StartupSuite(),
+            new StampedeSuite(), new FailoverSuite(), new OverloadSuite(), new FleetSuite());
 
     private Suites() {}
 
