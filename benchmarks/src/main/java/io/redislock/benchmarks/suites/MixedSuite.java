@@ -29,6 +29,7 @@ record MixedSuite(List<Job> jobs) implements Suite {
             process.answer("rate");
             process.order("count " + library + " " + library.key("mixed") + " 4 " + seconds + " " + System.nanoTime());
             process.answer("counted");
+            runBeside(Job.PAGES_64, seconds);
         }
 
         Turn runBeside(Job job, double seconds) {

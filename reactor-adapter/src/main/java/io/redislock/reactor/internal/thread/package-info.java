@@ -7,8 +7,8 @@
  * {@code ArchitectureTest} keeps Reactor's shared schedulers out of it.
  *
  * <p><b>The application's code</b> is called only through two classes of the package {@code holding}, which both use an
- * {@code InlineOrOffloadExecutor}. {@code CallbackThreadChooser} keeps that code off the timers, and within the
- * {@code EventLoopBudget} of an event loop, whose {@code ProcessorDemand} decides when signals need more threads.
+ * {@code InlineOrOffloadExecutor}. {@code CallbackThreadChooser} keeps that code off the timers. On an event loop,
+ * {@code EventLoopBudget.deliver} decides whether a signal stays, and {@code ProcessorDemand} only advises it.
  * {@code LossNotifier} gives each handler of a loss its own task. A grant is moved from the event loop to another
  * thread only once its lease is being renewed.
  */

@@ -2,62 +2,84 @@ package io.redislock.reactor.internal.thread;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.redislock.testsupport.Await;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.Test;
 
 class EventLoopBudgetTest {
 
     private static final Runnable NOTHING = () -> { };
 
+    private long nanos;
     private final List<Runnable> nextTurn = new ArrayList<>();
+    private final List<Runnable> pool = new ArrayList<>();
+    private final EventLoopBudget budget = new EventLoopBudget(nextTurn::add, () -> nanos);
 
     @Test
     void budgetLastsForOneLoopIteration() {
-        onALoop(() -> {
-            assertThat(EventLoopBudget.tryRunWithinBudget("slow",
-                    EventLoopBudgetTest::useItUp)).isTrue();
-            assertThat(EventLoopBudget.tryRunWithinBudget("next", NOTHING)).isFalse();
+        assertThat(budget.tryRun("slow", taking(51))).isTrue();
+        assertThat(budget.tryRun("next", NOTHING)).isFalse();
+        assertThat(stays("next", NOTHING, true)).isFalse();
 
-            assertThat(nextTurn).singleElement().satisfies(Runnable::run);
+        assertThat(nextTurn).singleElement().satisfies(Runnable::run);
 
-            assertThat(EventLoopBudget.tryRunWithinBudget("next", NOTHING)).isTrue();
-        });
+        assertThat(budget.tryRun("next", NOTHING)).isTrue();
     }
 
     @Test
     void nestedSignalIsPartOfTheOuterOne() {
-        onALoop(() -> EventLoopBudget.tryRunWithinBudget("outer", () -> {
-            EventLoopBudget.tryRunWithinBudget("inner", EventLoopBudgetTest::useItUp);
+        assertThat(budget.tryRun("outer", () -> {
+            budget.tryRun("inner", taking(51));
 
-            assertThat(EventLoopBudget.tryRunWithinBudget("inner", NOTHING)).isTrue();
-            assertThat(EventLoopBudget.getOrCreateForEventLoop(nextTurn::add).lockKeyOfRunningCode())
-                    .isEqualTo("outer");
-        }));
+            assertThat(budget.tryRun("inner", NOTHING)).isTrue();
+            assertThat(stays("inner", NOTHING, false)).isTrue();
+            assertThat(budget.lockKeyOfRunningCode()).isEqualTo("outer");
+        })).isTrue();
     }
 
     @Test
     void otherThreadsHaveNoLimit() {
-        EventLoopBudget.tryRunWithinBudget("slow", EventLoopBudgetTest::useItUp);
-
-        assertThat(EventLoopBudget.tryRunWithinBudget("next", NOTHING)).isTrue();
+        assertThat(EventLoopBudget.ofCurrentThread()).isNull();
+        assertThat(LibraryThreads.INSTANCE.tryRunOnCurrentThread("next", NOTHING)).isTrue();
     }
 
-    private void onALoop(Runnable test) {
-        assertThat(CompletableFuture.runAsync(() -> {
-            EventLoopBudget.getOrCreateForEventLoop(nextTurn::add);
-            test.run();
-        }, task -> new Thread(task).start())).succeedsWithin(Await.PATIENCE);
+    @Test
+    void aRequestStaysOnlyWhileThePoolHasABacklog() {
+        deliverPage();
+
+        assertThat(stays("request", NOTHING, true)).isTrue();
+        assertThat(stays("request", NOTHING, false)).isFalse();
     }
 
-    private static void useItUp() {
-        long end = System.nanoTime() + Duration.ofMillis(51).toNanos();
-        while (System.nanoTime() < end) {
-            LockSupport.parkNanos(end - System.nanoTime());
+    @Test
+    void aPageMovesDespiteItsOwnBacklogAndLeavesTheBudgetToListeners() {
+        deliverPage();
+
+        for (int item = 0; item < 256; item++) {
+            stays("item:" + item, taking(2), true);
         }
+
+        assertThat(pool).hasSize(253);
+        assertThat(budget.tryRun("listener", NOTHING)).isTrue();
+    }
+
+    private void deliverPage() {
+        for (int item = 0; item < 256; item++) {
+            stays("item:" + item, taking(2), false);
+        }
+        for (List<Runnable> tasks : List.of(pool, nextTurn)) {
+            tasks.forEach(Runnable::run);
+            tasks.clear();
+        }
+    }
+
+    private boolean stays(String key, Runnable signal, boolean backlog) {
+        int queued = pool.size();
+        budget.deliver(key, signal, () -> backlog, pool::add);
+        return pool.size() == queued;
+    }
+
+    private Runnable taking(int millis) {
+        return () -> nanos += millis * 1_000_000L;
     }
 }
