@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.api.sync.RedisCommands;
+import io.redislock.testsupport.PostgresServer;
 import java.io.IOException;
 import java.net.Socket;
 import java.net.URI;
@@ -52,7 +53,7 @@ final class Shop implements BeforeAllCallback, AfterAllCallback {
     public void beforeAll(ExtensionContext context) throws IOException {
         bank = new FakeBank();
         postgres = new PostgresServer();
-        postgres.start();
+        postgres.start("-F");
         int redisPort = PostgresServer.freePort();
         redisServer = RedisServer.builder().port(redisPort).setting("bind 127.0.0.1").setting("save \"\"").build();
         redisServer.start();

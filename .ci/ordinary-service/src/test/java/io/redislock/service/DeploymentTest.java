@@ -19,7 +19,6 @@ import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.condition.EnabledIf;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -62,9 +61,9 @@ class DeploymentTest {
 
     @ParameterizedTest
     @MethodSource("runs")
-    void sigtermLetsRunningWorkFinishAndReleasesItsLocks(Run run, @TempDir Path databaseFolder) throws Exception {
+    void sigtermLetsRunningWorkFinishAndReleasesItsLocks(Run run) throws Exception {
         long start = System.nanoTime();
-        start(run, databaseFolder);
+        start(run);
         try {
             instance.awaitStart();
             paymentAndJobsBegin();
@@ -89,12 +88,12 @@ class DeploymentTest {
         System.out.println("==== " + run + " passed in " + seconds + " s");
     }
 
-    private void start(Run run, Path databaseFolder) throws Exception {
+    private void start(Run run) throws Exception {
         EmbeddedRedis ofCache = EmbeddedRedis.start("maxmemory 8mb", "maxmemory-policy volatile-lru");
         cache = connect(ofCache);
         EmbeddedRedis ofLocks = EmbeddedRedis.start();
         locks = connect(ofLocks);
-        database = new Database(databaseFolder);
+        database = new Database();
         opened.push(database::stop);
         provider = new PaymentProvider();
         opened.push(provider);

@@ -18,7 +18,6 @@ import org.assertj.core.api.SoftAssertions;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIf;
-import org.junit.jupiter.api.io.TempDir;
 
 /**
  * What routine maintenance of Redis costs a service with default options. A shorter expiry or a retry would hide a key
@@ -64,10 +63,10 @@ class MaintenanceTest {
     }
 
     @Test
-    void maintenanceCostsSeconds(@TempDir Path databaseFolder) throws Exception {
+    void maintenanceCostsSeconds() throws Exception {
         Files.createDirectories(folder);
         try {
-            start(databaseFolder);
+            start();
             idle("idle");
             steadyRequests();
             plannedFailover();
@@ -89,12 +88,12 @@ class MaintenanceTest {
         bounds.assertAll();
     }
 
-    private void start(Path databaseFolder) throws Exception {
+    private void start() throws Exception {
         redis = ReplicatedRedis.start(1, "appendonly yes");
         opened.push(redis);
         sentinels = Sentinels.watch(redis);
         opened.push(sentinels);
-        Database database = new Database(databaseFolder);
+        Database database = new Database();
         opened.push(database::stop);
 
         Guide guide = Guide.asPrinted();

@@ -20,7 +20,6 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.condition.EnabledIf;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 
@@ -38,8 +37,8 @@ class OrdinaryServiceTest {
     private final List<Instance> instances = new ArrayList<>();
 
     @BeforeAll
-    static void startDatabase(@TempDir Path folder) throws Exception {
-        database = new Database(folder);
+    static void startDatabase() throws Exception {
+        database = new Database();
     }
 
     @AfterAll

@@ -3,10 +3,10 @@ package io.redislock.spring.boot.transactions;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.spring.boot.support.WebFluxApplication;
+import io.redislock.testsupport.PostgresServer;
 import java.io.IOException;
 import java.net.Socket;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -65,9 +65,10 @@ abstract class DisconnectingClients {
     @Test
     @EnabledIfSystemProperty(named = "redislock.postgres", matches = ".+")
     void noUpdateIsLostOnPostgres() throws IOException {
-        try (PostgresServer postgres = new PostgresServer(Path.of(System.getProperty("redislock.postgres")))) {
+        try (PostgresServer postgres = new PostgresServer()) {
             // A commit takes 5 ms longer, as with network storage or a synchronous standby.
-            run(postgres.start("-c commit_delay=5000 -c commit_siblings=0"), Mono.empty(), 2000);
+            postgres.start("-c commit_delay=5000 -c commit_siblings=0");
+            run(postgres.r2dbcUrl(), Mono.empty(), 2000);
         }
     }
 

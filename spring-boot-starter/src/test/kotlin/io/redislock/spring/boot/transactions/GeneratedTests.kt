@@ -1,6 +1,6 @@
 package io.redislock.spring.boot.transactions
 
-import java.nio.file.Path
+import io.redislock.testsupport.PostgresServer
 import java.util.UUID
 import kotlin.random.Random
 import reactor.core.publisher.Flux
@@ -23,8 +23,9 @@ internal object GeneratedTests {
     fun <T> withDatabase(use: (String) -> T): T {
         val binaries = System.getProperty("redislock.postgres").orEmpty()
         if (binaries.isEmpty()) return use("r2dbc:h2:mem:///${UUID.randomUUID()}")
-        return PostgresServer(Path.of(binaries)).use { postgres ->
-            use(postgres.start("-c max_connections=${2 * ObservedDatabase.MAX_SIZE + 10}"))
+        return PostgresServer().use { postgres ->
+            postgres.start("-c max_connections=${2 * ObservedDatabase.MAX_SIZE + 10}")
+            use(postgres.r2dbcUrl())
         }
     }
 

@@ -1,4 +1,4 @@
-package shop;
+package io.redislock.testsupport;
 
 import java.io.IOException;
 import java.net.InetAddress;
@@ -12,8 +12,11 @@ import java.util.List;
 import java.util.UUID;
 import java.util.stream.Stream;
 
-/** A throwaway PostgreSQL server on loopback, started from Debian's binaries. */
-final class PostgresServer implements AutoCloseable {
+/**
+ * A throwaway PostgreSQL server on loopback, from the binaries in {@code -Dredislock.postgres}, or else from Debian's.
+ * It uses only the JDK, because {@code consumers/quarkus} compiles this file without the rest of its module.
+ */
+public final class PostgresServer implements AutoCloseable {
 
     /** PostgreSQL refuses to run as root. */
     private static final boolean RUNS_AS_ROOT = "root".equals(System.getProperty("user.name"));
@@ -23,28 +26,38 @@ final class PostgresServer implements AutoCloseable {
     private final String password = UUID.randomUUID().toString();
     private int port;
 
-    PostgresServer() throws IOException {
+    public PostgresServer() throws IOException {
     }
 
-    void start() throws IOException {
+    /** @param options for the server's command line, such as {@code -F} to go without {@code fsync} */
+    public void start(String options) throws IOException {
         Path passwordFile = Files.writeString(folder.resolve("password"), password);
         if (RUNS_AS_ROOT) {
             var owner = folder.getFileSystem().getUserPrincipalLookupService().lookupPrincipalByName("nobody");
             Files.setOwner(passwordFile, owner);
             Files.setOwner(folder, owner);
         }
-        run("initdb", "--pgdata=data", "--username=test", "--pwfile=password", "--auth=scram-sha-256", "--no-locale",
+        // Not SCRAM, for which the R2DBC driver reads /dev/urandom on an event loop.
+        run("initdb", "--pgdata=data", "--username=test", "--pwfile=password", "--auth=password", "--no-locale",
                 "--encoding=UTF8", "--no-sync");
         port = freePort();
-        run("pg_ctl", "start", "--pgdata=data", "--log=log", "-o", "-h 127.0.0.1 -k '' -F -p " + port);
+        run("pg_ctl", "start", "--pgdata=data", "--log=log", "-o", "-h 127.0.0.1 -k '' -p " + port + " " + options);
     }
 
-    String url() {
+    public String jdbcUrl() {
+        return "jdbc:postgresql://127.0.0.1:" + port + "/postgres?user=test&password=" + password;
+    }
+
+    public String r2dbcUrl() {
+        return "r2dbc:" + url();
+    }
+
+    public String url() {
         return "postgresql://test:" + password + "@127.0.0.1:" + port + "/postgres";
     }
 
     /** Returns one line for each row. */
-    String query(String sql) throws IOException {
+    public String query(String sql) throws IOException {
         return run("psql", "--no-psqlrc", "--tuples-only", "--no-align", "--command=" + sql, url()).strip();
     }
 
@@ -60,13 +73,17 @@ final class PostgresServer implements AutoCloseable {
         }
     }
 
-    static int freePort() throws IOException {
+    public static int freePort() throws IOException {
         try (ServerSocket free = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
             return free.getLocalPort();
         }
     }
 
     private static Path binaries() throws IOException {
+        String given = System.getProperty("redislock.postgres", "");
+        if (!given.isEmpty()) {
+            return Path.of(given).toAbsolutePath();
+        }
         try (Stream<Path> versions = Files.list(Path.of("/usr/lib/postgresql"))) {
             return versions.map(version -> version.resolve("bin"))
                     .filter(bin -> Files.exists(bin.resolve("initdb")))
