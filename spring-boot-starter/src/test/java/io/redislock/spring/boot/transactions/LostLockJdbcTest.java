@@ -15,6 +15,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.TransactionExecution;
 import org.springframework.transaction.TransactionExecutionListener;
 import org.springframework.transaction.support.TransactionSynchronization;
@@ -83,6 +84,13 @@ class LostLockJdbcTest {
     }
 
     @Test
+    void aSavepointIsKeptIfItsTransactionBeganBeforeTheLock() {
+        transaction.setPropagationBehavior(TransactionDefinition.PROPAGATION_NESTED);
+
+        aTransactionThatBeganBeforeTheLockCommits();
+    }
+
+    @Test
     void aTransactionThatBeginsAfterTheLossCommits() {
         assertEnds("commit", () -> assertLoses(() -> {
             locks.lose("a");
@@ -120,7 +128,9 @@ class LostLockJdbcTest {
         manager.setTransactionExecutionListeners(List.of(new TransactionExecutionListener() {
             @Override
             public void afterCommit(TransactionExecution ended, Throwable failure) {
-                heard.add("commit");
+                if (ended.isNewTransaction()) {
+                    heard.add("commit");
+                }
             }
 
             @Override
