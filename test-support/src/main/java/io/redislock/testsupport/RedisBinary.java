@@ -11,6 +11,7 @@ import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 import java.util.Locale;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -27,6 +28,9 @@ final class RedisBinary {
 
     /** The path of a server binary to run instead, such as a newer Redis or Valkey; or empty. */
     static final String GIVEN = System.getProperty("redislock.server", "").trim();
+
+    private static final Set<String> PLATFORMS =
+            Set.of("linux-amd64", "linux-arm64", "linux-386", "darwin-amd64", "darwin-arm64");
 
     private static @Nullable Path unpacked;
 
@@ -59,8 +63,24 @@ final class RedisBinary {
         }
     }
 
+    /** Whether a program is given, or the jar has one for this platform. */
+    static boolean exists() {
+        return !GIVEN.isEmpty()
+                || PLATFORMS.contains(platformOf(System.getProperty("os.name"), System.getProperty("os.arch")));
+    }
+
     /** The name of the program in the jar for an operating system and a processor. */
     static String resourceFor(String osName, String osArch) {
+        String platform = platformOf(osName, osArch);
+        if (!PLATFORMS.contains(platform)) {
+            throw new IllegalStateException("There is no embedded redis-server for " + osName
+                    + " on " + osArch + ". Start Docker, or name a server with -D" + RedisChoice.PROPERTY
+                    + "=redis://host:port");
+        }
+        return "redis-server-" + VERSION + "-" + platform;
+    }
+
+    private static String platformOf(String osName, String osArch) {
         String os = osName.toLowerCase(Locale.ROOT);
         String system = os.startsWith("linux") ? "linux" : os.startsWith("mac") ? "darwin" : "none";
         String processor = switch (osArch.toLowerCase(Locale.ROOT)) {
@@ -69,14 +89,7 @@ final class RedisBinary {
             case "x86", "i386", "i486", "i586", "i686" -> "386";
             default -> "none";
         };
-        String platform = system + "-" + processor;
-        return switch (platform) {
-            case "linux-amd64", "linux-arm64", "linux-386", "darwin-amd64", "darwin-arm64" ->
-                "redis-server-" + VERSION + "-" + platform;
-            default -> throw new IllegalStateException("There is no embedded redis-server for " + osName
-                    + " on " + osArch + ". Start Docker, or name a server with -D" + RedisChoice.PROPERTY
-                    + "=redis://host:port");
-        };
+        return system + "-" + processor;
     }
 
     private static Path unpack(String resource) throws IOException {

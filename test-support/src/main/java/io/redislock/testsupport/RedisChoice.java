@@ -38,7 +38,7 @@ enum RedisChoice {
     static RedisChoice ofThisJvm() {
         String wish = property();
         if (wish.isEmpty()) {
-            return RedisBinary.GIVEN.isEmpty() && ContainerRedis.engineAnswers() ? DOCKER : EMBEDDED;
+            return RedisBinary.exists() || !ContainerRedis.engineAnswers() ? EMBEDDED : DOCKER;
         }
         return of(wish);
     }

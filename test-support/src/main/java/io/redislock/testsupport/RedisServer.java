@@ -52,7 +52,7 @@ public interface RedisServer extends AutoCloseable {
 
     /**
      * Starts a server of the kind the system property {@code redislock.redis} names: {@code docker}, {@code embedded}
-     * or a {@code redis://} URI. Unset or empty means Docker where an engine answers, else embedded.
+     * or a {@code redis://} URI. Unset or empty means embedded where it has a binary, else Docker.
      *
      * @param config lines as in a redis.conf, for example {@code "maxmemory 10mb"}
      * @throws UnsupportedOperationException when the property is a URI and there is configuration to apply

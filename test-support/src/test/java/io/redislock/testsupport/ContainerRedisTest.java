@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.ServerSocket;
+import java.util.Properties;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -34,6 +35,20 @@ class ContainerRedisTest extends RedisServerContract {
     void describeNamesImageContainerAndAddress() {
         try (RedisServer server = start()) {
             assertThat(server.describe()).matches(".+ \\(container [0-9a-f]{12}\\) on .+:" + server.port());
+        }
+    }
+
+    @Test
+    void aPlatformWithoutABinaryFallsBackToDocker() {
+        Properties asStarted = (Properties) System.getProperties().clone();
+        assertThat(ContainerRedis.engineAnswers()).isTrue();
+        try {
+            System.setProperty(RedisChoice.PROPERTY, "");
+            System.setProperty("os.arch", "riscv64");
+
+            assertThat(RedisChoice.ofThisJvm()).isEqualTo(RedisChoice.DOCKER);
+        } finally {
+            System.setProperties(asStarted);
         }
     }
 

@@ -34,11 +34,10 @@ class RedisServerTest {
     }
 
     @Test
-    void nothingMeansDockerWhereAnEngineAnswersElseAProcess() {
+    void nothingMeansAProcessEvenWhereADockerEngineAnswers() {
         System.setProperty(RedisChoice.PROPERTY, "");
         try (RedisServer server = RedisServer.start()) {
-            assertThat(server).isInstanceOf(
-                    ContainerRedis.engineAnswers() ? ContainerRedis.class : EmbeddedRedis.class);
+            assertThat(server).isInstanceOf(EmbeddedRedis.class);
         }
     }
 

@@ -16,7 +16,6 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.publisher.Mono;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 /** The default {@code maxPending} protects the heap only while a pending call is smaller than its share of it. */
 @Tag("slow")
@@ -43,7 +42,6 @@ class PendingHeapTest {
     }
 
     private static long heapPerCall(BiFunction<ReactiveRedisLocks, Integer, Mono<Integer>> calls) {
-        assumeTrue(Runtime.getRuntime().maxMemory() < 30L << 30, "a larger heap has larger references");
         try (EmbeddedRedis redis = EmbeddedRedis.start()) {
             ReactiveRedisLocks locks = FIXTURE.locks(FIXTURE.client(redis.uri(), ClientOptions.create()),
                     builder -> builder.keyPrefix("").closeTimeout(Duration.ZERO));
