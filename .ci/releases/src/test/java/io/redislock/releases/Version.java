@@ -16,10 +16,10 @@ record Version(String name, List<Path> jars) {
         return new Version("current", ownClassPath().filter(Version::isPublished).toList());
     }
 
-    /** Each release, as {@code .ci/compatibility} has built it. */
+    /** The releases that {@code .ci/compatibility} has chosen and built. */
     static List<Version> releases() throws IOException {
         List<Version> releases = new ArrayList<>();
-        for (String commit : Files.readAllLines(Path.of("commits.txt"))) {
+        for (String commit : Files.readAllLines(Path.of("target/chosen.txt"))) {
             try (Stream<Path> jars = Files.list(Path.of("target/jars", commit))) {
                 releases.add(new Version(commit.substring(0, 7), jars.toList()));
             }
