@@ -149,6 +149,26 @@ public final class EmbeddedRedis implements RedisServer {
         }
     }
 
+    /** The text of its redis.conf, with what the server has written there. */
+    public String configuration() {
+        try {
+            return Files.readString(folder.resolve("redis.conf"));
+        } catch (IOException e) {
+            throw new UncheckedIOException("Could not read redis.conf", e);
+        }
+    }
+
+    /** Restarts from an edited or earlier {@link #configuration()}. */
+    synchronized void restartWith(String configuration) {
+        kill();
+        try {
+            Files.writeString(folder.resolve("redis.conf"), configuration);
+        } catch (IOException e) {
+            throw new UncheckedIOException("Could not write redis.conf", e);
+        }
+        restart();
+    }
+
     private boolean startsAgain() {
         try {
             process = RedisProcess.start(folder, port, sentinel);

@@ -2,6 +2,7 @@ package io.redislock.testsupport;
 
 import java.util.List;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A primary or replica of a {@link ReplicatedRedis}: an embedded server behind a {@link FaultProxy}. Clients, Sentinels
@@ -130,6 +131,13 @@ public final class RedisNode implements RedisServer {
     public void restart() {
         kill();
         server.restart();
+    }
+
+    /** Restarts in this role, whichever it had. With {@code null}, it is a primary. */
+    public void restartAsReplicaOf(@Nullable RedisNode primary) {
+        kill();
+        server.restartWith(server.configuration().replaceAll("(?m)^replicaof .*\n", "")
+                + (primary == null ? "" : "replicaof " + primary.host() + " " + primary.port() + "\n"));
     }
 
     @Override

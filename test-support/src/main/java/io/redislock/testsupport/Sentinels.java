@@ -18,16 +18,17 @@ public final class Sentinels implements AutoCloseable {
     static final String SOURCE = "127.0.1.1";
 
     private static final int COUNT = 3;
-    private static final String NAME = "main";
+    static final String NAME = "main";
 
     // The proxies of the nodes run in this JVM. When it stalls, all Sentinels miss the primary at once. So a short time
     // is only for a primary that is to be replaced.
-    private static final int PATIENT_MILLIS = 60_000;
+    static final int PATIENT_MILLIS = 60_000;
     private static final int ALERT_MILLIS = 1500;
+    static final int FAILOVER_MILLIS = 3000;
 
     // A Sentinel that has stalled itself judges no other for a second (tilt). A second primary is demoted after four
     // publish periods. That must be well above the second that a Sentinel may need to see that its promotion worked.
-    private static final String PACE = "SENTINEL DEBUG tilt-trigger 500 tilt-period 1000"
+    static final String PACE = "SENTINEL DEBUG tilt-trigger 500 tilt-period 1000"
             + " publish-period 750 ping-period 500 info-period 500 ask-period 200";
 
     private final ReplicatedRedis redis;
@@ -47,7 +48,7 @@ public final class Sentinels implements AutoCloseable {
                         "bind-source-addr " + (canBeCutOff() ? SOURCE : "127.0.0.1"), "sentinel announce-ip 127.0.0.1",
                         "sentinel monitor " + NAME + " " + primary.host() + " " + primary.port() + " 2",
                         "sentinel down-after-milliseconds " + NAME + " " + PATIENT_MILLIS,
-                        "sentinel failover-timeout " + NAME + " 3000");
+                        "sentinel failover-timeout " + NAME + " " + FAILOVER_MILLIS);
                 sentinels.servers.add(server);
                 RedisCommand.order(server, PACE);
             }
