@@ -44,6 +44,14 @@ class LostLockJdbcTest {
     }
 
     @Test
+    void aGroupStillCountsAfterOneOfItsKeysWasReleased() {
+        assertEnds("rollback", () -> assertLoses(() -> blocking.withLocks(List.of("b", "c"), both -> {
+            both.get("b").release().block(Await.PATIENCE);
+            return write(() -> locks.lose("c"));
+        })));
+    }
+
+    @Test
     void aFunctionOnAnotherThreadRollsBackForAnEnclosingLock() {
         CompletableFuture<Void> ended = new CompletableFuture<>();
 
