@@ -52,8 +52,8 @@ public final class ConnectionProperties {
     void requireKnownNames() {
         unknownNames().findFirst().ifPresent(name -> {
             throw new LocksNotStartedException("The property " + WireText.shown(name.toString()) + " is unknown.",
-                    "Put the address in redislock.connection.url, as in redis://host:6379. Beside it, there are only "
-                            + "username, password, sentinel-password and cluster.", null);
+                    "Put the address and any database number in redislock.connection.url, as in redis://host:6379/2. "
+                            + "Beside it, there are only username, password, sentinel-password and cluster.", null);
         });
     }
 

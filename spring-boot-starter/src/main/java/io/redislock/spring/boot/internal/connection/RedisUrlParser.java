@@ -33,6 +33,7 @@ final class RedisUrlParser {
             Pattern.compile("(?:/\\d*)?(?:\\?" + PARAMETER + "(?:[&;]" + PARAMETER + ")*)?(?:#[^/?&=]+)?");
     private static final Pattern PRIMARY_NAME = Pattern.compile("(?i)#.|sentinelMasterId=");
     private static final Pattern TIMEOUT = Pattern.compile("[?&;]timeout=(\\w+)");
+    private static final Pattern COMMENT = Pattern.compile("\\s#|#\\s");
     private static final int MAX_PORT = 65_535;
 
     private static final String FORMS = "Write redis://host:6379, rediss://host:6380 for TLS, or "
@@ -50,6 +51,8 @@ final class RedisUrlParser {
      */
     static List<RedisURI> parse(String url, String username, String password, boolean cluster) {
         require(!url.isEmpty(), "is empty or not set", FORMS);
+        require(!url.startsWith("\"") && !url.startsWith("'"), "is in quotes",
+                "Remove them. A properties file or an env file keeps quotes as a part of the value.");
         Matcher parts = URL.matcher(url);
         require(parts.matches(), "does not begin with a supported scheme", FORMS);
         require(url.indexOf("://") == url.lastIndexOf("://"), "has more than one scheme", FORMS);
@@ -57,6 +60,9 @@ final class RedisUrlParser {
         require(!options.contains("@"), "has a /, ? or # before its @", ESCAPING);
         List<String> addresses = Stream.of(parts.group("addresses").split(",", -1)).map(String::strip).toList();
         boolean sentinel = parts.group("sentinel") != null;
+        // A space is allowed between the last Sentinel and the name of the primary.
+        require(!COMMENT.matcher(sentinel ? options : parts.group("addresses") + options).find(),
+                "is followed by a # comment", "Move the comment to a line of its own.");
         require(!(sentinel && cluster), "names Sentinels, but redislock.connection.cluster is true", FORMS);
         require(sentinel || cluster || addresses.size() == 1, "has several addresses for a standalone Redis", FORMS);
         require(sentinel == PRIMARY_NAME.matcher(options).find(),

@@ -100,6 +100,10 @@ class RedisUrlParserTest {
     @CsvSource(delimiter = '|', textBlock = """
             ''                               | false | is empty
             secret@h:6379                    | false | scheme
+            "redis://:secret@h"              | false | in quotes
+            redis://h:6379 # secret          | false | comment
+            redis-sentinel://h#m # secret    | false | comment
+            redis://h:6379/2 #secret         | false | comment
             http://:secret@h                 | false | scheme
             redis://:secret@a,redis://b      | true  | more than one scheme
             redis://:secret#word@h           | false | before its @
