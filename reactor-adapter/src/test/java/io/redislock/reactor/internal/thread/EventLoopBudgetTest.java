@@ -63,6 +63,16 @@ class EventLoopBudgetTest {
         assertThat(budget.tryRun("listener", NOTHING)).isTrue();
     }
 
+    @Test
+    void handlersThatKeepBlockingStayOffTheLoopDespiteABacklog() {
+        deliverPage();
+        stays("first", taking(200), false);
+        stays("second", taking(200), false);
+        pool.forEach(Runnable::run);
+
+        assertThat(stays("third", taking(200), true)).isFalse();
+    }
+
     private void deliverPage() {
         for (int item = 0; item < 256; item++) {
             stays("item:" + item, taking(2), false);

@@ -6,6 +6,7 @@ import io.redislock.reactor.blockhound.BlockHoundSetup;
 import io.redislock.testsupport.Await;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -62,11 +63,12 @@ class LibraryThreadsTest {
     private CompletableFuture<Thread> threadOfASignalOnABusyLoop() {
         CompletableFuture<Thread> thread = new CompletableFuture<>();
         new Thread(() -> {
-            EventLoopBudget.getOrCreateForEventLoop(Runnable::run);
-            for (String key : new String[] {"first", "second"}) {
-                threads.deliver(key, () -> Await.within(Duration.ofMillis(250), () -> false), Runnable::run);
+            AtomicLong nanos = new AtomicLong();
+            EventLoopBudget.getOrCreateForEventLoop(Runnable::run, nanos::get);
+            for (int item = 0; item < 8; item++) {
+                threads.deliver("item:" + item, () -> nanos.addAndGet(20_000_000), stillQueued -> { });
             }
-            threads.deliver("third", () -> thread.complete(Thread.currentThread()), threads::runOnOtherThread);
+            threads.deliver("request", () -> thread.complete(Thread.currentThread()), threads::runOnOtherThread);
         }, "loop").start();
         return thread;
     }
