@@ -9,6 +9,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The schedules that matter most, whatever the seeds draw. Each action makes the assertions of a SentinelFleet. */
 @Tag("slow")
@@ -37,8 +38,9 @@ class ReconfiguredSentinelsTest {
         operator.restartEverything(true);
     }
 
-    @Test
-    void sentinelsThatNameAReplicaDisturbNothing() {
-        operator.restartSentinels(List.of(0, 1, 2), ConfigFile.NAMING_A_REPLICA, true);
+    @ParameterizedTest(name = "a reset hides its role: {0}")
+    @ValueSource(booleans = {false, true})
+    void sentinelsThatNameAReplicaFailNoCallAndLoseNoLock(boolean resets) {
+        operator.restartSentinels(List.of(0, 1, 2), ConfigFile.NAMING_A_REPLICA, resets, true);
     }
 }

@@ -27,6 +27,8 @@ final class SentinelFleet {
     /** A Sentinel that was down is polled again within five seconds, and acquisitions are then held back briefly. */
     private static final Duration TIME_TO_FOLLOW = Duration.ofSeconds(12);
     private static final Duration SEVERAL_POLLS = Duration.ofSeconds(2);
+    /** A call must not simply outwait the ten seconds for which a reset shows. */
+    private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(8);
     private static final Duration LEASE = Duration.ofMinutes(10);
 
     private final RedisClient client;
@@ -118,7 +120,7 @@ final class SentinelFleet {
         Instance(String age, RedisURI uri) {
             name = "the " + age + " instance with " + uri.getSentinels().size() + " address(es)";
             locks = ReactiveRedisLocks.builder(client).uri(uri)
-                    .defaults(LockOptions.defaults().expiry(LEASE).commandTimeout(TIME_TO_FOLLOW)).build();
+                    .defaults(LockOptions.defaults().expiry(LEASE).commandTimeout(COMMAND_TIMEOUT)).build();
             held = acquireNewKey();
         }
 
@@ -149,8 +151,10 @@ final class SentinelFleet {
         }
 
         private boolean locksOn(RedisNode primary) {
-            String key = UUID.randomUUID().toString();
-            return locks.take(key, "probe", Await.PATIENCE).block(Await.PATIENCE) && has(primary, key);
+            RedisLock probe = acquireNewKey();
+            boolean onPrimary = has(primary, probe.key());
+            probe.release().block(Await.PATIENCE);
+            return onPrimary;
         }
 
         @Override

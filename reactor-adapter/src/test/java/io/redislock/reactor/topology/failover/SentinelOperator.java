@@ -74,7 +74,7 @@ final class SentinelOperator {
         repair();
     }
 
-    void restartSentinels(List<Integer> chosen, ConfigFile kind, boolean cut) {
+    void restartSentinels(List<Integer> chosen, ConfigFile kind, boolean resets, boolean cut) {
         // A file with a higher epoch would count as a failover, for the other Sentinels too.
         long epoch = admins.get(0).epoch();
         Backup stale = backups.stream().filter(backup -> backup.epoch < epoch).reduce((older, newer) -> newer)
@@ -90,10 +90,13 @@ final class SentinelOperator {
                 case PLACEHOLDER -> admin.freshFile(placeholder.port());
             });
         }
-        if (cut) {
+        if (resets || cut) {
             fleet.assertUndisturbedOn(primary);
-            primary.proxy().cut();
         }
+        if (resets) {
+            chosen.forEach(index -> admins.get(index).reset());
+        }
+        cutIf(cut, primary);
         assertUndisturbedAndRepair();
     }
 

@@ -63,7 +63,7 @@ class SentinelScheduleTest {
             case RESET -> () -> operator.reset(someSentinels(), maybe());
             case MONITOR_AGAIN -> () -> operator.monitorAgain(anyOf(Cut.values()));
             case RESTART_SENTINELS ->
-                    () -> operator.restartSentinels(someSentinels(), anyOf(ConfigFile.values()), maybe());
+                    () -> operator.restartSentinels(someSentinels(), anyOf(ConfigFile.values()), maybe(), maybe());
             case STRAY -> () -> operator.returnAsStray(anyOf(0, 1, 2), maybe());
             case MOVE -> () -> operator.move(maybe(), maybe(), anyOf(Cut.values()));
             case RESTART_EVERYTHING -> () -> operator.restartEverything(maybe());
