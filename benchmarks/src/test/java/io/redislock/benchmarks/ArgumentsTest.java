@@ -27,7 +27,7 @@ class ArgumentsTest {
 
     @Test
     void allIsEverySuite() {
-        assertThat(((Arguments.Run) Arguments.of("all")).suites()).hasSize(23);
+        assertThat(((Arguments.Run) Arguments.of("all")).suites()).hasSize(24);
     }
 
     @Test
