@@ -16,7 +16,7 @@ public record SentinelAdmin(EmbeddedRedis server) {
                 + Sentinels.PATIENT_MILLIS + " failover-timeout " + Sentinels.FAILOVER_MILLIS);
     }
 
-    /** Also restores Redis's ten seconds between INFOs until {@link #hurry}, because a reset shows for that long. */
+    /** Resets at Redis's usual ten seconds between INFOs, so that the reset shows until then or {@link #hurry}. */
     public void reset() {
         RedisCommand.order(server, "SENTINEL DEBUG info-period 10000");
         RedisCommand.answer(server, "SENTINEL RESET " + Sentinels.NAME);
