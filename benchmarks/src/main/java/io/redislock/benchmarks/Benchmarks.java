@@ -89,7 +89,6 @@ public final class Benchmarks {
                 shortened.add(suite.name());
             }
             progress.println(suite.name() + ": " + suite.description() + " (" + seconds + " s, plus setup)");
-            suite.redissonThreads().useInThisJvm();
             long startNanos = System.nanoTime();
             suite.run(new Bench(redis, seconds, results, run.release()));
             progress.println(suite.name() + " took " + Duration.ofNanos(System.nanoTime() - startNanos).toSeconds()

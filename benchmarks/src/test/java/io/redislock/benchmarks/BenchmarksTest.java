@@ -29,7 +29,7 @@ class BenchmarksTest {
         assertThat(ResultFile.read(json).rows())
                 .allSatisfy(row -> assertThat(row.value()).isPositive())
                 .extracting(Row::library)
-                .contains("reactive-redis-lock", "redisson", "spring-integration", "polling");
+                .contains("reactive-redis-lock", "redisson", "redisson-default", "spring-integration", "polling");
         assertThat(ResultFile.read(json).environment().redis()).isEqualTo("7.0.15");
         assertThat(ResultFile.read(json).environment().versions().values()).noneMatch(each -> each.contains("$"));
         assertThat(out.toString(StandardCharsets.UTF_8)).contains("p99");
@@ -77,7 +77,7 @@ class BenchmarksTest {
     void eachKindIsComparedWithRedisson() {
         assertThat(benchmarks.run("kinds", "--seconds", "1")).isZero();
 
-        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(8)
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(12)
                 .contains("64 permits", "8 permits", "readers", "two keys", "redisson");
     }
 
@@ -85,21 +85,21 @@ class BenchmarksTest {
     void threadsThatBlockAreComparedWithRedisson() {
         assertThat(benchmarks.run("blocking", "--seconds", "1")).isZero();
 
-        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(6).contains("64 in flight", "redisson");
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(9).contains("64 in flight", "redisson-default");
     }
 
     @Test
     void workThatComputesIsComparedWithRedissonAndNoLock() {
         assertThat(benchmarks.run("computing", "--seconds", "1")).isZero();
 
-        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(9).contains("0.2 ms", "unlocked", "redisson");
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(12).contains("0.2 ms", "unlocked", "redisson");
     }
 
     @Test
     void requestsBesideAJobAreComparedWithRedisson() {
         assertThat(benchmarks.run("mixed", "--only", "pages-64", "--seconds", "1")).isZero();
 
-        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(14)
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(21)
                 .contains("own keys", "shared key", "p99", " 0 requests", "items/s", "redisson");
     }
 
@@ -130,7 +130,7 @@ class BenchmarksTest {
     void fourProcessesKeepACounterExactWithEachLibrary() {
         assertThat(benchmarks.run("counter", "--seconds", "1")).isZero();
 
-        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(12)
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(16)
                 .contains("worst wait", "reactive-redis-lock", "redisson", "polling");
     }
 
@@ -138,7 +138,7 @@ class BenchmarksTest {
     void anEndpointIsComparedWithItsUnlockedTwin() {
         assertThat(benchmarks.run("endpoint", "--seconds", "1")).isZero();
 
-        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(14)
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(19)
                 .contains("of unlocked", "p99", "reactive-redis-lock", "redisson");
     }
 

@@ -23,6 +23,9 @@ public class EndpointApplication {
     public record Item(long id, String name, String description, double price, int stock, boolean available) {
     }
 
+    record RedissonClients(LockClient reduced, LockClient defaults) {
+    }
+
     /** The body of every small response. */
     public static final String VALUE = "in stock";
 
@@ -32,15 +35,16 @@ public class EndpointApplication {
             .toList();
 
     private final ReactiveStringRedisTemplate redis;
-    private final LockClient redisson;
+    private final RedissonClients redisson;
 
-    EndpointApplication(ReactiveStringRedisTemplate redis, LockClient redisson) {
+    EndpointApplication(ReactiveStringRedisTemplate redis, RedissonClients redisson) {
         this.redis = redis;
         this.redisson = redisson;
     }
 
     /** Starts it on a free port of the loopback interface, which it returns. It runs until the JVM ends. */
-    public static int start(String redis, LockClient redisson) {
+    public static int start(String redis, LockClient reducedRedisson, LockClient defaultRedisson) {
+        RedissonClients redisson = new RedissonClients(reducedRedisson, defaultRedisson);
         ConfigurableApplicationContext application = new SpringApplicationBuilder(EndpointApplication.class)
                 .web(WebApplicationType.REACTIVE).bannerMode(Banner.Mode.OFF)
                 .initializers(context -> context.getBeanFactory().registerSingleton("redisson", redisson))
@@ -62,7 +66,12 @@ public class EndpointApplication {
 
     @GetMapping("/redisson/{id}")
     public Mono<String> lockedByRedisson(@PathVariable String id) {
-        return redisson.withLock(LockLibrary.REDISSON.key("item:" + id), Mono.defer(this::read));
+        return redisson.reduced().withLock(LockLibrary.REDISSON.key("item:" + id), Mono.defer(this::read));
+    }
+
+    @GetMapping("/redisson-default/{id}")
+    public Mono<String> lockedByDefaultRedisson(@PathVariable String id) {
+        return redisson.defaults().withLock(LockLibrary.REDISSON_DEFAULT.key("item:" + id), Mono.defer(this::read));
     }
 
     @GetMapping("/json/unlocked/{id}")
@@ -78,7 +87,12 @@ public class EndpointApplication {
 
     @GetMapping("/json/redisson/{id}")
     public Mono<List<Item>> itemsLockedByRedisson(@PathVariable String id) {
-        return redisson.withLock(LockLibrary.REDISSON.key("item:" + id), Mono.just(ITEMS));
+        return redisson.reduced().withLock(LockLibrary.REDISSON.key("item:" + id), Mono.just(ITEMS));
+    }
+
+    @GetMapping("/json/redisson-default/{id}")
+    public Mono<List<Item>> itemsLockedByDefaultRedisson(@PathVariable String id) {
+        return redisson.defaults().withLock(LockLibrary.REDISSON_DEFAULT.key("item:" + id), Mono.just(ITEMS));
     }
 
     private Mono<String> read() {

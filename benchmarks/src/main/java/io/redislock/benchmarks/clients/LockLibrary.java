@@ -12,8 +12,12 @@ public enum LockLibrary {
     REACTIVE_REDIS_LOCK("reactive-redis-lock", "reactive-redis-lock", "", ReactiveRedisLockClient::new),
     /** What one would write by hand, and the practical limit: the same scripts through Lettuce's reactive API. */
     LETTUCE("lettuce", "Lettuce by hand", "lettuce", LettuceLockClient::new),
-    /** {@code RedissonReactiveClient}. */
-    REDISSON("redisson", "Redisson", "redisson", RedissonLockClient::new),
+    /** {@code RedissonReactiveClient}, with its threads reduced to fit the processors. */
+    REDISSON("redisson", "Redisson", "redisson",
+            (redis, lease) -> new RedissonLockClient(redis, lease, RedissonThreads.REDUCED)),
+    /** The same client with its default threads. */
+    REDISSON_DEFAULT("redisson-default", "Redisson, default threads", "",
+            (redis, lease) -> new RedissonLockClient(redis, lease, RedissonThreads.DEFAULT)),
     /** {@code RedisLockRegistry}, which blocks threads. */
     SPRING_INTEGRATION("spring-integration", "Spring Integration", "springIntegration",
             SpringIntegrationLockClient::new),

@@ -24,9 +24,9 @@ final class RedissonLockClient implements KindsClient, BlockingClient {
     private final RedissonClient redisson;
     private final RedissonReactiveClient reactive;
 
-    RedissonLockClient(RedisURI redis, Duration lease) {
+    RedissonLockClient(RedisURI redis, Duration lease, RedissonThreads threads) {
         this.leaseMillis = lease.toMillis();
-        Config config = RedissonThreads.ofThisJvm().newConfig();
+        Config config = threads.newConfig();
         var server = config.useSingleServer()
                 .setAddress((redis.isSsl() ? "rediss://" : "redis://") + redis.getHost() + ":" + redis.getPort())
                 .setDatabase(redis.getDatabase())

@@ -10,21 +10,6 @@ public enum RedissonThreads {
     /** One Netty thread and two others for each processor. */
     REDUCED;
 
-    private static final String PROPERTY = "benchmark.redisson.threads";
-
-    public static RedissonThreads ofThisJvm() {
-        return valueOf(System.getProperty(PROPERTY, REDUCED.name()));
-    }
-
-    /** Applies to the clients and processes that are started from now on. */
-    public void useInThisJvm() {
-        System.setProperty(PROPERTY, name());
-    }
-
-    public String asJvmOption() {
-        return "-D" + PROPERTY + "=" + name();
-    }
-
     public Config newConfig() {
         int processors = Runtime.getRuntime().availableProcessors();
         return this == DEFAULT ? new Config() : new Config().setThreads(2 * processors).setNettyThreads(processors);

@@ -62,7 +62,7 @@ final class Contender {
 
     private void obey(String[] words) {
         LockLibrary library = LockLibrary.valueOf(words[1]);
-        LockClient client = clients.computeIfAbsent(library, absent -> absent.open(RedisURI.create(uri)));
+        LockClient client = client(library);
         switch (words[0]) {
             case "open" -> answer("opened");
             case "contend" -> contend(client, words[2], Integer.parseInt(words[3]), Double.parseDouble(words[4]),
@@ -71,7 +71,8 @@ final class Contender {
                     Long.parseLong(words[5]));
             case "mix" -> answer("mixed " + new MixedLoad(client, counter())
                     .runBeside(Job.valueOf(words[2]), Double.parseDouble(words[3])).format());
-            case "serve" -> answer("serving " + EndpointApplication.start(uri, client));
+            case "serve" -> answer("serving "
+                    + EndpointApplication.start(uri, client, client(LockLibrary.REDISSON_DEFAULT)));
             case "call" -> answer("rate " + calls(client, library, Integer.parseInt(words[2]),
                     Boolean.parseBoolean(words[3]), Double.parseDouble(words[4])));
             case "annotated" -> answer("rate " + annotated(Integer.parseInt(words[2]), Double.parseDouble(words[3])));
@@ -81,6 +82,10 @@ final class Contender {
                     client, library, Integer.parseInt(words[2]), Integer.parseInt(words[3])));
             default -> throw new IllegalArgumentException("unknown order " + words[0]);
         }
+    }
+
+    private LockClient client(LockLibrary library) {
+        return clients.computeIfAbsent(library, absent -> absent.open(RedisURI.create(uri)));
     }
 
     private void contend(LockClient client, String key, int waiters, double seconds, long startNanos) {

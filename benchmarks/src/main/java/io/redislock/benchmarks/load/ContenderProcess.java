@@ -1,6 +1,5 @@
 package io.redislock.benchmarks.load;
 
-import io.redislock.benchmarks.clients.RedissonThreads;
 import java.io.BufferedReader;
 import java.io.IOException;
 import java.io.InputStreamReader;
@@ -41,7 +40,6 @@ public final class ContenderProcess implements AutoCloseable {
         command.add(Path.of(System.getProperty("java.home"), "bin", "java").toString());
         command.add("-Xmx" + heap);
         command.add("--enable-native-access=ALL-UNNAMED");
-        command.add(RedissonThreads.ofThisJvm().asJvmOption());
         command.add("-cp");
         command.add(classPath);
         command.add(Contender.class.getName());

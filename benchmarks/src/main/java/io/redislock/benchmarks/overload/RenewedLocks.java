@@ -31,7 +31,10 @@ interface RenewedLocks {
 
     static RenewedLocks connect(LockLibrary library, Scenario scenario, List<String> uris) {
         if (library == LockLibrary.REDISSON) {
-            return redisson(scenario, uris);
+            return redisson(RedissonThreads.REDUCED, scenario, uris);
+        }
+        if (library == LockLibrary.REDISSON_DEFAULT) {
+            return redisson(RedissonThreads.DEFAULT, scenario, uris);
         }
         ReactiveRedisLocks locks = switch (scenario) {
             case FROZEN_CLUSTER, PIPELINE_CLUSTER -> ReactiveRedisLocks.create(RedisClusterClient.create(uris.get(0)));
@@ -51,8 +54,8 @@ interface RenewedLocks {
         return new Ours(locks);
     }
 
-    private static RenewedLocks redisson(Scenario scenario, List<String> uris) {
-        Config config = RedissonThreads.ofThisJvm().newConfig();
+    private static RenewedLocks redisson(RedissonThreads threads, Scenario scenario, List<String> uris) {
+        Config config = threads.newConfig();
         if (scenario == Scenario.FROZEN_CLUSTER) {
             config.useClusterServers().addNodeAddress(uris.get(0));
         } else {

@@ -19,7 +19,7 @@ public enum Scenario {
     public List<LockLibrary> libraries() {
         return switch (this) {
             case FROZEN, FROZEN_CLUSTER, SLOWED, BURST, HELD_10000, HELD_100000 ->
-                    List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON);
+                    List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON, LockLibrary.REDISSON_DEFAULT);
             default -> List.of(LockLibrary.REACTIVE_REDIS_LOCK);
         };
     }

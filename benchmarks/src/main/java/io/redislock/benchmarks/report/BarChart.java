@@ -44,7 +44,7 @@ final class BarChart {
                 <style>
                   text { fill: #1f2328 } .axis { stroke: #8c959f }
                   .REACTIVE_REDIS_LOCK { fill: #1a7f37 } .LETTUCE { fill: #0969da } .REDISSON { fill: #bc4c00 }
-                  .SPRING_INTEGRATION { fill: #8250df } .POLLING { fill: #6e7781 }
+                  .REDISSON_DEFAULT { fill: #d4a72c } .SPRING_INTEGRATION { fill: #8250df } .POLLING { fill: #6e7781 }
                   @media (prefers-color-scheme: dark) { text { fill: #e6edf3 } }
                 </style>
                 """.formatted(WIDTH, height));
@@ -66,7 +66,7 @@ final class BarChart {
         for (LockLibrary library : shown(rows)) {
             element("<rect class=\"%s\" x=\"%d\" y=\"12\" width=\"12\" height=\"12\"/>", library.name(), x);
             element("<text x=\"%d\" y=\"22\">%s</text>", x + 18, library.title());
-            x += 50 + 7 * library.title().length();
+            x += 30 + 7 * library.title().length();
         }
     }
 
@@ -118,7 +118,7 @@ final class BarChart {
         double height = Math.max(1, value / most * BARS_HEIGHT);
         element("<rect class=\"%s\" x=\"%.1f\" y=\"%.1f\" width=\"%.1f\" height=\"%.1f\"/>",
                 library.name(), x + 1, bottom - height, width - 2, height);
-        element("<text x=\"%.1f\" y=\"%.1f\" text-anchor=\"middle\" font-size=\"10\">%s</text>",
+        element("<text x=\"%.1f\" y=\"%.1f\" text-anchor=\"middle\" font-size=\"9\">%s</text>",
                 x + width / 2, bottom - height - 4, brief(value));
     }
 

@@ -16,8 +16,8 @@ final class MarkdownTable {
 
     private record Peer(LockLibrary library, String title) {}
 
-    private static final List<Peer> PEERS =
-            List.of(new Peer(LockLibrary.LETTUCE, "Lettuce"), new Peer(LockLibrary.REDISSON, "Redisson"));
+    private static final List<Peer> PEERS = List.of(new Peer(LockLibrary.LETTUCE, "Lettuce"),
+            new Peer(LockLibrary.REDISSON, "Redisson"), new Peer(LockLibrary.REDISSON_DEFAULT, "default threads"));
 
     private final Environment environment;
     private final List<Row> rows;

@@ -59,6 +59,7 @@ public final class Report {
                 %s and its clients on one machine: %d processors, %s, %s.
                 Commit: %s.
                 A ÷ column is this library's value divided by the other's. See the [commands and methods](../README.md).
+                Redisson has [reduced threads](../README.md#libraries), unless its column says otherwise.
 
                 """.formatted(server, environment.cpus(), environment.os(), environment.jvm(),
                 environment.versions().getOrDefault("commit", "unknown"));

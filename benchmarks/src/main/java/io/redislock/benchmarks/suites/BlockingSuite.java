@@ -13,7 +13,8 @@ import java.util.List;
 /** {@code BlockingLocks} beside Redisson's {@code RLock}, with a platform thread for each caller and without work. */
 final class BlockingSuite implements Suite {
 
-    private static final List<LockLibrary> LIBRARIES = List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON);
+    private static final List<LockLibrary> LIBRARIES =
+            List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON, LockLibrary.REDISSON_DEFAULT);
     private static final List<Workload> WORKLOADS = List.of(new Workload(Setting.inFlight(64), 64, 64),
             new Workload(Setting.inFlight(1), 1, 1), new Workload(Setting.waiters(64).keys(1), 64, 1));
 
@@ -40,7 +41,7 @@ final class BlockingSuite implements Suite {
 
     @Override
     public int usualSeconds() {
-        return 90;
+        return 135;
     }
 
     @Override

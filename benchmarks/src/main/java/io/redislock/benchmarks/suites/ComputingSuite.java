@@ -21,7 +21,8 @@ import reactor.core.scheduler.Schedulers;
 final class ComputingSuite implements Suite {
 
     private static final int CALLERS = 16;
-    private static final List<LockLibrary> LIBRARIES = List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON);
+    private static final List<LockLibrary> LIBRARIES =
+            List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON, LockLibrary.REDISSON_DEFAULT);
     private static final List<Workload> WORKLOADS = List.of(new Workload("0.2 ms in the work", 200_000, 0),
             new Workload("2 ms in the work", 2_000_000, 0), new Workload("2 ms after the result", 0, 2_000_000));
 
@@ -50,7 +51,7 @@ final class ComputingSuite implements Suite {
 
     @Override
     public int usualSeconds() {
-        return 90;
+        return 120;
     }
 
     @Override

@@ -16,8 +16,8 @@ final class CounterSuite implements Suite {
 
     private static final int PROCESSES = 4;
     private static final int CALLERS = 16;
-    private static final List<LockLibrary> LIBRARIES =
-            List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON, LockLibrary.POLLING);
+    private static final List<LockLibrary> LIBRARIES = List.of(
+            LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON, LockLibrary.REDISSON_DEFAULT, LockLibrary.POLLING);
 
     @Override
     public String name() {
@@ -31,7 +31,7 @@ final class CounterSuite implements Suite {
 
     @Override
     public int usualSeconds() {
-        return 240;
+        return 320;
     }
 
     @Override

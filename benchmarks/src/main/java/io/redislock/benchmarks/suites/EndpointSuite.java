@@ -28,12 +28,12 @@ record EndpointSuite(String name, String description, String path, int connectio
             "json/", 16, "}]");
 
     private static final String UNLOCKED = "unlocked";
-    private static final List<String> ROUTES =
-            List.of(UNLOCKED, LockLibrary.REACTIVE_REDIS_LOCK.label(), LockLibrary.REDISSON.label());
+    private static final List<String> ROUTES = List.of(UNLOCKED, LockLibrary.REACTIVE_REDIS_LOCK.label(),
+            LockLibrary.REDISSON.label(), LockLibrary.REDISSON_DEFAULT.label());
 
     @Override
     public int usualSeconds() {
-        return 240;
+        return 320;
     }
 
     @Override

@@ -17,7 +17,8 @@ import reactor.core.publisher.Mono;
 final class KindsSuite implements Suite {
 
     private static final int IN_FLIGHT = 64;
-    private static final List<LockLibrary> LIBRARIES = List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON);
+    private static final List<LockLibrary> LIBRARIES =
+            List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON, LockLibrary.REDISSON_DEFAULT);
     private static final List<Workload> WORKLOADS = List.of(
             new Workload("64 permits", (client, key) -> forAll(client.permitCycle(key, 64))),
             new Workload("8 permits", (client, key) -> forAll(client.permitCycle(key, 8))),
@@ -46,7 +47,7 @@ final class KindsSuite implements Suite {
 
     @Override
     public int usualSeconds() {
-        return 160;
+        return 240;
     }
 
     @Override

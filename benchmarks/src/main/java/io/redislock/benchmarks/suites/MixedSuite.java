@@ -1,7 +1,6 @@
 package io.redislock.benchmarks.suites;
 
 import io.redislock.benchmarks.clients.LockLibrary;
-import io.redislock.benchmarks.clients.RedissonThreads;
 import io.redislock.benchmarks.clients.Release;
 import io.redislock.benchmarks.load.ContenderProcess;
 import io.redislock.benchmarks.load.Job;
@@ -19,8 +18,10 @@ import java.util.stream.Stream;
 /** What a job does to the latency of requests in the same process. Each library has its own JVM. */
 record MixedSuite(List<Job> jobs) implements Suite {
 
-    private static final int SECONDS_PER_JOB = 36;
+    private static final int SECONDS_PER_JOB = 54;
     private static final String HEAP = "512m";
+    private static final List<LockLibrary> LIBRARIES =
+            List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON, LockLibrary.REDISSON_DEFAULT);
 
     private record Service(String label, LockLibrary library, ContenderProcess process) {
 
@@ -58,11 +59,6 @@ record MixedSuite(List<Job> jobs) implements Suite {
     }
 
     @Override
-    public RedissonThreads redissonThreads() {
-        return RedissonThreads.DEFAULT;
-    }
-
-    @Override
     public Suite only(String part) {
         return new MixedSuite(Parts.named(part, jobs, job -> Stream.of(job.label(), job.label().split("-")[0])));
     }
@@ -71,7 +67,7 @@ record MixedSuite(List<Job> jobs) implements Suite {
     public void run(Bench bench) {
         List<Service> services = new ArrayList<>();
         try {
-            for (LockLibrary library : List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON)) {
+            for (LockLibrary library : LIBRARIES) {
                 services.add(new Service(library.label(), library, ContenderProcess.start(bench.uri(), HEAP)));
             }
             Release release = bench.release();

@@ -19,8 +19,8 @@ final class ProcessesSuite implements Suite {
     private static final int PROCESSES = 4;
     private static final int WAITERS = 16;
     private static final List<LockLibrary> LIBRARIES = List.of(
-            LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON, LockLibrary.SPRING_INTEGRATION,
-            LockLibrary.POLLING);
+            LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON, LockLibrary.REDISSON_DEFAULT,
+            LockLibrary.SPRING_INTEGRATION, LockLibrary.POLLING);
 
     /** What each process got in one turn. */
     private record Turn(List<GrantLoad> loads) {

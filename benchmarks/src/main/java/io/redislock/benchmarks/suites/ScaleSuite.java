@@ -21,7 +21,7 @@ final class ScaleSuite implements Suite {
             Setting.inFlight(64).keys(100), Setting.inFlight(64).keys(10_000), Setting.inFlight(64).keys(1_000_000));
     private static final List<Integer> WAITERS = List.of(16, 64, 256, 1_024, 4_096);
     private static final List<LockLibrary> LIBRARIES = List.of(
-            LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.LETTUCE, LockLibrary.REDISSON);
+            LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.LETTUCE, LockLibrary.REDISSON, LockLibrary.REDISSON_DEFAULT);
 
     @Override
     public String name() {

@@ -23,7 +23,9 @@ final class StampedeSuite implements Suite {
             new Contestant(LockLibrary.REACTIVE_REDIS_LOCK.label(), LockLibrary.REACTIVE_REDIS_LOCK,
                     LockClient::singleFlight),
             new Contestant("withLock", LockLibrary.REACTIVE_REDIS_LOCK, LockClient::lockEach),
-            new Contestant(LockLibrary.REDISSON.label(), LockLibrary.REDISSON, LockClient::singleFlight));
+            new Contestant(LockLibrary.REDISSON.label(), LockLibrary.REDISSON, LockClient::singleFlight),
+            new Contestant(LockLibrary.REDISSON_DEFAULT.label(), LockLibrary.REDISSON_DEFAULT,
+                    LockClient::singleFlight));
 
     private final List<Run> runs;
 
@@ -48,7 +50,7 @@ final class StampedeSuite implements Suite {
 
     @Override
     public int usualSeconds() {
-        return 90;
+        return 120;
     }
 
     @Override

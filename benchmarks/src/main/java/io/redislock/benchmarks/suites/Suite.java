@@ -1,7 +1,6 @@
 package io.redislock.benchmarks.suites;
 
 import io.redislock.benchmarks.UsageException;
-import io.redislock.benchmarks.clients.RedissonThreads;
 
 /** Measures one thing of several libraries. */
 public interface Suite {
@@ -18,10 +17,6 @@ public interface Suite {
     /** The shortest measuring time that {@code --seconds} can achieve. */
     default int minimumSeconds() {
         return 1;
-    }
-
-    default RedissonThreads redissonThreads() {
-        return RedissonThreads.REDUCED;
     }
 
     /** The part of this suite that {@code --only} names. */

@@ -21,8 +21,8 @@ import io.redislock.benchmarks.results.Setting;
 final class WakeupSuite implements Suite {
 
     private static final List<LockLibrary> LIBRARIES = List.of(
-            LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON, LockLibrary.SPRING_INTEGRATION,
-            LockLibrary.POLLING);
+            LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON, LockLibrary.REDISSON_DEFAULT,
+            LockLibrary.SPRING_INTEGRATION, LockLibrary.POLLING);
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(30);
 
     private final Random random = new Random(20);

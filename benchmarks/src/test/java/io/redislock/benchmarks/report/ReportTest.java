@@ -44,6 +44,7 @@ class ReportTest {
                 Redis 7.0.15 and its clients on one machine: 2 processors, Linux amd64, Some VM 17.
                 Commit: 0123456789ab.
                 A ÷ column is this library's value divided by the other's. See the [commands and methods](../README.md).
+                Redisson has [reduced threads](../README.md#libraries), unless its column says otherwise.
 
                 ## uncontended
 
