@@ -23,9 +23,12 @@ import org.springframework.aot.hint.annotation.Reflective;
  * the result completes, fails or is cancelled. Errors, renewal and the loss of the lock are those of
  * {@link io.redislock.reactor.ReactiveRedisLocks#withLock(String, LockOptions, java.util.function.Function) withLock}.
  *
- * <p>With {@code @Transactional} on the same method, the transaction begins when the lock is held, and has ended before
- * the lock is released. As with that annotation, a call from within the same bean does not pass the proxy, and so takes
- * no lock. That logs a warning when the bean is created.
+ * <p>With {@code @Transactional} on the same method, a reactive transaction begins when the lock is held, and has ended
+ * before the lock is released. Run a JDBC or JPA transaction inside {@code withLockCallable}: if it merely runs on
+ * another scheduler or dispatcher, it commits even after the lock has been lost.
+ *
+ * <p>A call from within the same bean does not pass the proxy, and so takes no lock. That logs a warning when the bean
+ * is created.
  *
  * <p>Other advice may defer, repeat or resubscribe to the call: the method runs under the lock or not at all. By
  * default, retries and method security are outside the lock, and caching is inside.
