@@ -99,7 +99,7 @@ class BenchmarksTest {
     void requestsBesideAJobAreComparedWithRedisson() {
         assertThat(benchmarks.run("mixed", "--only", "pages-64", "--seconds", "1")).isZero();
 
-        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(21)
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(14)
                 .contains("own keys", "shared key", "p99", " 0 requests", "items/s", "redisson");
     }
 

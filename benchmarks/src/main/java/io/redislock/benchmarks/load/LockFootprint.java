@@ -46,6 +46,10 @@ public final class LockFootprint {
             waiting[i] = waiter;
             if (i % MOST_PER_TENTH_SECOND == MOST_PER_TENTH_SECOND - 1) {
                 Load.sleep(0.1); // for those that send a command for each waiter
+                if (library == LockLibrary.REDISSON) {
+                    // This call queues behind those commands, which time out if their backlog keeps growing.
+                    client.cycle(library.key("pace")).block(Duration.ofMinutes(1));
+                }
             }
         }
         Load.sleep(3);

@@ -18,10 +18,11 @@ import java.util.stream.Stream;
 /** What a job does to the latency of requests in the same process. Each library has its own JVM. */
 record MixedSuite(List<Job> jobs) implements Suite {
 
-    private static final int SECONDS_PER_JOB = 54;
+    private static final int SECONDS_PER_JOB = 36;
     private static final String HEAP = "512m";
+    /** With reduced threads, Redisson's commands time out beside 64 handlers that block. */
     private static final List<LockLibrary> LIBRARIES =
-            List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON, LockLibrary.REDISSON_DEFAULT);
+            List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON_DEFAULT);
 
     private record Service(String label, LockLibrary library, ContenderProcess process) {
 
