@@ -15,7 +15,7 @@ public enum LockLibrary {
     /** {@code RedissonReactiveClient}, with its threads reduced to fit the processors. */
     REDISSON("redisson", "Redisson", "redisson",
             (redis, lease) -> new RedissonLockClient(redis, lease, RedissonThreads.REDUCED)),
-    /** The same client with its default threads. */
+    /** {@code RedissonReactiveClient}, with its default threads. */
     REDISSON_DEFAULT("redisson-default", "Redisson, default threads", "",
             (redis, lease) -> new RedissonLockClient(redis, lease, RedissonThreads.DEFAULT)),
     /** {@code RedisLockRegistry}, which blocks threads. */
