@@ -99,8 +99,8 @@ class BenchmarksTest {
     void requestsBesideAJobAreComparedWithRedisson() {
         assertThat(benchmarks.run("mixed", "--only", "pages-64", "--seconds", "1")).isZero();
 
-        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(14)
-                .contains("own keys", "shared key", "p99", " 0 requests", "items/s", "redisson");
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(22)
+                .contains("own keys", "shared key", "p99", " 0 requests", "items/s", "peak threads", "redisson");
     }
 
     @Test
@@ -140,6 +140,15 @@ class BenchmarksTest {
 
         assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(19)
                 .contains("of unlocked", "p99", "reactive-redis-lock", "redisson");
+    }
+
+    @Test
+    void aWarmJvmMeetsTwoFreezes() {
+        assertThat(benchmarks.run("overload", "--only", "frozen", "--only", "reactive-redis-lock", "--seconds", "1"))
+                .isZero();
+
+        assertThat(out.toString(StandardCharsets.UTF_8))
+                .contains("peak", "arrivals", "recovered, first", "recovered, second");
     }
 
     @Test

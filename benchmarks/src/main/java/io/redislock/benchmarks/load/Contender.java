@@ -61,6 +61,11 @@ final class Contender {
     }
 
     private void obey(String[] words) {
+        if (words[0].equals("spin")) {
+            new Thread(() -> Computation.compute(Duration.ofHours(1).toNanos())).start();
+            answer("spinning");
+            return;
+        }
         LockLibrary library = LockLibrary.valueOf(words[1]);
         LockClient client = client(library);
         switch (words[0]) {
@@ -69,6 +74,10 @@ final class Contender {
                     Long.parseLong(words[5]));
             case "count" -> count(client, words[2], Integer.parseInt(words[3]), Double.parseDouble(words[4]),
                     Long.parseLong(words[5]));
+            case "request" -> {
+                new MixedLoad(client, counter()).requestOneByOne(Integer.parseInt(words[2]));
+                answer("requested");
+            }
             case "mix" -> answer("mixed " + new MixedLoad(client, counter())
                     .runBeside(Job.valueOf(words[2]), Double.parseDouble(words[3])).format());
             case "serve" -> answer("serving "

@@ -14,6 +14,7 @@ public enum Job {
     NOTHING(0, false, () -> { }),
     PAGES_64(64, true, Job::compute),
     PAGES_256(256, true, Job::compute),
+    SLOW_PAGES_256(256, true, Job::computeLonger),
     PAGES_1000(1_000, true, Job::compute),
     ENDLESS_8(8, false, Job::compute),
     ENDLESS_256(256, false, Job::compute),
@@ -23,6 +24,7 @@ public enum Job {
     SOCKET_64(64, false, Job::readSilentSocket);
 
     private static final long COMPUTING_NANOS = 2_000_000;
+    private static final long LONGER_COMPUTING_NANOS = 5_000_000;
     private static final int BLOCKING_MILLIS = 200;
 
     final int concurrency;
@@ -42,6 +44,10 @@ public enum Job {
 
     private static void compute() {
         Computation.compute(COMPUTING_NANOS);
+    }
+
+    private static void computeLonger() {
+        Computation.compute(LONGER_COMPUTING_NANOS);
     }
 
     private static void park() {

@@ -1,6 +1,8 @@
 package io.redislock.benchmarks.load;
 
 import io.redislock.benchmarks.clients.LockClient;
+import java.lang.management.ManagementFactory;
+import java.lang.management.ThreadMXBean;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -24,14 +26,16 @@ public final class MixedLoad {
     private static final double HEAD_START_SHARE = 0.25;
 
     /** The latencies are in milliseconds, from when each request was due. */
-    public record Turn(double itemsPerSecond, List<Double> ownKeys, List<Double> sharedKey) {
+    public record Turn(double itemsPerSecond, long failedItems, int peakThreads, List<Double> ownKeys,
+            List<Double> sharedKey) {
 
         public static Turn parse(String[] words) {
-            return new Turn(Double.parseDouble(words[0]), split(words[1]), split(words[2]));
+            return new Turn(Double.parseDouble(words[0]), Long.parseLong(words[1]), Integer.parseInt(words[2]),
+                    split(words[3]), split(words[4]));
         }
 
         String format() {
-            return itemsPerSecond + " " + join(ownKeys) + " " + join(sharedKey);
+            return itemsPerSecond + " " + failedItems + " " + peakThreads + " " + join(ownKeys) + " " + join(sharedKey);
         }
 
         private static List<Double> split(String word) {
@@ -47,6 +51,7 @@ public final class MixedLoad {
     private final CounterLoad counter;
     private final String prefix = "benchmark:mixed:" + UUID.randomUUID() + ":";
     private final LongAdder items = new LongAdder();
+    private final LongAdder failedItems = new LongAdder();
     private volatile boolean running = true;
 
     MixedLoad(LockClient locks, CounterLoad counter) {
@@ -54,7 +59,16 @@ public final class MixedLoad {
         this.counter = counter;
     }
 
+    void requestOneByOne(int requests) {
+        for (int request = 0; request < requests; request++) {
+            requestAt(System.nanoTime(), "own:" + request).join();
+        }
+        counter.reset(prefix);
+    }
+
     Turn runBeside(Job job, double seconds) {
+        ThreadMXBean threads = ManagementFactory.getThreadMXBean();
+        threads.resetPeakThreadCount();
         CompletableFuture<Void> ended = itemsOf(job).then().toFuture();
         Load.sleep(seconds * HEAD_START_SHARE);
         List<CompletableFuture<Double>> own = new ArrayList<>();
@@ -67,9 +81,10 @@ public final class MixedLoad {
         }
         double rate = (items.sum() - itemsBefore) * 1e9 / (System.nanoTime() - start);
         running = false;
-        Turn turn = new Turn(rate, own.stream().map(CompletableFuture::join).toList(),
-                shared.stream().map(CompletableFuture::join).toList());
         Mono.fromFuture(ended).block(Duration.ofMinutes(1));
+        Turn turn = new Turn(rate, failedItems.sum(), threads.getPeakThreadCount(),
+                own.stream().map(CompletableFuture::join).toList(),
+                shared.stream().map(CompletableFuture::join).toList());
         counter.reset(prefix);
         return turn;
     }
@@ -86,7 +101,8 @@ public final class MixedLoad {
             return true;
         });
         return Flux.range(0, job.paged ? job.concurrency : Integer.MAX_VALUE).takeWhile(item -> running)
-                .flatMap(item -> locks.withLock(prefix + item, work), job.concurrency)
+                .flatMap(item -> locks.withLock(prefix + item, work).doOnError(failure -> failedItems.increment())
+                        .onErrorComplete(), job.concurrency)
                 .repeat(() -> running);
     }
 

@@ -11,9 +11,9 @@ import java.lang.management.ManagementFactory;
 import java.lang.management.MemoryPoolMXBean;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
-import java.util.OptionalLong;
 import java.util.Scanner;
 import java.util.function.Function;
+import java.util.stream.DoubleStream;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
@@ -34,6 +34,7 @@ final class Application {
     private static final int BYSTANDERS = 100;
     /** Enough to keep a slowed server busy, and too few to time out. */
     private static final int SATURATING_CALLERS = 1_024;
+    private static final int PEAK_CALLERS = 256;
 
     private final Scanner answers = new Scanner(System.in, StandardCharsets.UTF_8);
     private final RenewedLocks locks;
@@ -68,8 +69,8 @@ final class Application {
         Holders bystanders = new Holders("bystander:", BYSTANDERS);
         bystanders.acquire(locks);
         switch (scenario) {
-            case FROZEN, FROZEN_CLUSTER, FROZEN_REDLOCK -> frozen(20_000);
-            case FROZEN_REDLOCK_2000 -> frozen(2_000);
+            case FROZEN, FROZEN_CLUSTER, FROZEN_REDLOCK -> freezeTwice();
+            case FROZEN_COLD -> freeze("first", 20_000);
             case SLOWED -> slowed(uri);
             case BURST -> burst();
             case HELD_10000 -> held(10_000);
@@ -91,15 +92,25 @@ final class Application {
         return new Bursts(((RenewedLocks.Ours) locks).locks());
     }
 
-    private void frozen(int callsPerSecond) {
-        result("before", traffic.arrive(callsPerSecond, Math.min(3, seconds)), "successes/s");
+    private void freezeTwice() {
+        double peak = DoubleStream.generate(() -> rateOfOneTurn(locks)).limit(10).max().orElseThrow();
+        int callsPerSecond = (int) Math.ceil(Surge.CALM_SHARE * peak);
+        result("peak", peak, "successes/s");
+        result("arrivals", callsPerSecond, "calls/s");
+        // Calls from another thread take other paths, which the compiler has yet to see.
+        traffic.arrive(callsPerSecond, seconds / 6.0);
+        Await.within(Await.PATIENCE, () -> traffic.pending() == 0);
+        freeze("first", callsPerSecond);
+        freeze("second", callsPerSecond);
+    }
+
+    private void freeze(String ordinal, int callsPerSecond) {
+        Traffic calls = new Traffic(locks);
+        result("before, " + ordinal, calls.arrive(callsPerSecond, Math.min(3, seconds)), "successes/s");
         System.out.println(FREEZE);
         // Up to a whole lease after the thaw, so that a bystander whose renewals starve is lost.
-        traffic.arrive(callsPerSecond, FROZEN_SECONDS + Math.min(30, seconds));
-        outcomes();
-        OptionalLong recovery = traffic.untilNormal(answers.nextLong(), callsPerSecond);
-        result("recovered", recovery.isPresent() ? 1 : 0, "of 1");
-        recovery.ifPresent(nanos -> result("recovery", nanos / 1e6, "ms"));
+        calls.arrive(callsPerSecond, FROZEN_SECONDS + Math.min(30, seconds));
+        calls.reportRecovery(ordinal, answers.nextLong(), callsPerSecond);
     }
 
     private void slowed(String uri) {
@@ -131,14 +142,17 @@ final class Application {
         double peak = 0;
         for (int round = 0; round < 5; round++) {
             for (RenewedLocks each : List.of(limited, locks)) {
-                double rate = closedLoop("peak:", key -> each.withLock(key, Mono.empty()), 256, seconds / 20.0);
-                peak = Math.max(peak, rate);
+                peak = Math.max(peak, rateOfOneTurn(each));
             }
         }
         result("peak", peak, "successes/s");
         Surge surge = new Surge(peak, seconds / 3.0);
         surge.measure("maxPending", limited);
         surge.measure("default", locks);
+    }
+
+    private double rateOfOneTurn(RenewedLocks measured) {
+        return closedLoop("peak:", key -> measured.withLock(key, Mono.empty()), PEAK_CALLERS, seconds / 20.0);
     }
 
     private void burst() {

@@ -38,7 +38,7 @@ interface RenewedLocks {
         }
         ReactiveRedisLocks locks = switch (scenario) {
             case FROZEN_CLUSTER, PIPELINE_CLUSTER -> ReactiveRedisLocks.create(RedisClusterClient.create(uris.get(0)));
-            case FROZEN_REDLOCK, FROZEN_REDLOCK_2000, PIPELINE_REDLOCK -> {
+            case FROZEN_REDLOCK, PIPELINE_REDLOCK -> {
                 ClientResources shared = ClientResources.create();
                 yield ReactiveRedisLocks.redlock(uris.stream().map(uri -> RedisClient.create(shared, uri)).toList());
             }

@@ -6,7 +6,7 @@ import java.util.Locale;
 
 /** A load, and the servers that get it. */
 public enum Scenario {
-    FROZEN, FROZEN_CLUSTER, FROZEN_REDLOCK, FROZEN_REDLOCK_2000, SLOWED, BURST, HELD_10000, HELD_100000,
+    FROZEN, FROZEN_CLUSTER, FROZEN_REDLOCK, FROZEN_COLD, SLOWED, BURST, HELD_10000, HELD_100000,
     PIPELINE_10000, PIPELINE_30000, PIPELINE_CLUSTER, PIPELINE_REDLOCK,
     HOT_KEY, BOUNDED_QUEUE, PERMITS_2000, PERMITS_20000, SURGE;
 
@@ -18,15 +18,18 @@ public enum Scenario {
     /** The libraries that take part. Redisson has deprecated its Redlock, and the {@link Bursts} are about ours. */
     public List<LockLibrary> libraries() {
         return switch (this) {
-            case FROZEN, FROZEN_CLUSTER, SLOWED, BURST, HELD_10000, HELD_100000 ->
+            case FROZEN, FROZEN_CLUSTER, FROZEN_COLD, SLOWED, BURST, HELD_10000, HELD_100000 ->
                     List.of(LockLibrary.REACTIVE_REDIS_LOCK, LockLibrary.REDISSON, LockLibrary.REDISSON_DEFAULT);
             default -> List.of(LockLibrary.REACTIVE_REDIS_LOCK);
         };
     }
 
-    /** About how long it takes in a run of so many seconds. A surge warms up, and then happens twice. */
+    /** About how long it takes in a run of so many seconds. Some warm up, and then happen twice. */
     int duration(int seconds) {
-        return this == SURGE ? 2 * seconds : seconds;
+        return switch (this) {
+            case FROZEN, FROZEN_CLUSTER, FROZEN_REDLOCK, SURGE -> 2 * seconds;
+            default -> seconds;
+        };
     }
 
     /** Whether it starts in a cold JVM, and also runs on an earlier release. */

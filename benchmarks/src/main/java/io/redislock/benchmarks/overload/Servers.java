@@ -31,8 +31,7 @@ final class Servers implements AutoCloseable {
     Servers(Scenario scenario) {
         nodes = switch (scenario) {
             case FROZEN_CLUSTER, PIPELINE_CLUSTER -> RedisCluster.start(3, 0).nodes();
-            case FROZEN_REDLOCK, FROZEN_REDLOCK_2000, PIPELINE_REDLOCK ->
-                    Stream.generate(EmbeddedRedis::start).limit(3).toList();
+            case FROZEN_REDLOCK, PIPELINE_REDLOCK -> Stream.generate(EmbeddedRedis::start).limit(3).toList();
             default -> List.of(EmbeddedRedis.start("enable-debug-command local"));
         };
         proxies = scenario == Scenario.BOUNDED_QUEUE ? nodes.stream().map(FaultProxy::to).toList() : List.of();

@@ -1,8 +1,5 @@
 package io.redislock.benchmarks.overload;
 
-import io.redislock.testsupport.Await;
-import java.util.OptionalLong;
-
 /**
  * Calls that arrive faster than a warm process can serve them, and then at a rate that it normally serves with ease.
  *
@@ -12,24 +9,21 @@ import java.util.OptionalLong;
 record Surge(double peak, double seconds) {
 
     static final int MAX_PENDING = 10_000;
+    /** The share of its peak that a process serves with ease. */
+    static final double CALM_SHARE = 0.35;
 
     private static final double DURING = 1.1;
-    private static final double AFTERWARDS = 0.35;
 
     /** @param limit names the setting of these locks in the results */
     void measure(String limit, RenewedLocks locks) {
         Traffic traffic = new Traffic(locks);
-        int calm = (int) Math.ceil(AFTERWARDS * peak);
+        int calm = (int) Math.ceil(CALM_SHARE * peak);
         double during = traffic.arrive((int) Math.ceil(DURING * peak), seconds);
         long end = System.nanoTime();
         double afterwards = traffic.arrive(calm, seconds);
-        Await.within(Await.PATIENCE, () -> traffic.pending() == 0);
-        OptionalLong recovery = traffic.untilNormal(end, calm);
 
         Application.result("during, " + limit, during, "successes/s");
         Application.result("afterwards, " + limit, afterwards, "successes/s");
-        Application.result("recovered, " + limit, recovery.isPresent() ? 1 : 0, "of 1");
-        recovery.ifPresent(nanos -> Application.result("recovery, " + limit, nanos / 1e6, "ms"));
-        traffic.outcomes().forEach((outcome, calls) -> Application.result(outcome + ", " + limit, calls, "calls"));
+        traffic.reportRecovery(limit, end, calm);
     }
 }

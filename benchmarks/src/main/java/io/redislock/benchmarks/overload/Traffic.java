@@ -2,6 +2,7 @@ package io.redislock.benchmarks.overload;
 
 import io.redislock.LockUnavailableException;
 import io.redislock.benchmarks.load.Load;
+import io.redislock.testsupport.Await;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.Map;
@@ -91,8 +92,17 @@ final class Traffic {
         return started - succeeded.get() - refused.get() - unsent.get() - failed.get();
     }
 
+    /** Waits for the pending calls, and reports their outcomes and the time from this moment to normal service. */
+    void reportRecovery(String label, long from, int perSecond) {
+        Await.within(Await.PATIENCE, () -> pending() == 0);
+        OptionalLong recovery = untilNormal(from, perSecond);
+        Application.result("recovered, " + label, recovery.isPresent() ? 1 : 0, "of 1");
+        recovery.ifPresent(nanos -> Application.result("recovery, " + label, nanos / 1e6, "ms"));
+        outcomes().forEach((outcome, calls) -> Application.result(outcome + ", " + label, calls, "calls"));
+    }
+
     /** Nanoseconds from this moment until the first second of normal service begins; empty if there was none. */
-    OptionalLong untilNormal(long from, int perSecond) {
+    private OptionalLong untilNormal(long from, int perSecond) {
         return LongStream.range(from / TICK + 1, System.nanoTime() / TICK)
                 .filter(tick -> promptInSecondFrom(tick) >= NORMAL_SHARE * perSecond)
                 .map(tick -> tick * TICK - from)
