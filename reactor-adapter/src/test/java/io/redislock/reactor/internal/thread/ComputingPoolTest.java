@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
 import io.redislock.reactor.blockhound.BlockHoundSetup;
-import io.redislock.reactor.internal.thread.GrowingThreadPool.Backlog;
+import io.redislock.reactor.internal.thread.OverflowQueue.Backlog;
 import io.redislock.testsupport.Await;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
@@ -17,6 +17,8 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -38,6 +40,7 @@ class ComputingPoolTest {
     private final Set<Thread> inTask = ConcurrentHashMap.newKeySet();
     private final AtomicInteger wave = new AtomicInteger();
     private final AtomicInteger started = new AtomicInteger();
+    private final AtomicLong loopNanos = new AtomicLong();
     private volatile ThreadProbe probe = PREEMPTED;
     private final GrowingThreadPool pool = new GrowingThreadPool(new OnDemandThreadScheduler(name, true, () -> false),
             timer, INTERVAL, () -> end.isDone() ? Duration.ZERO : Duration.ofHours(1),
@@ -108,6 +111,44 @@ class ComputingPoolTest {
         assertThat(pool.backlog()).isEqualTo(Backlog.COMPUTING);
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void aLongSignalThatPassesTheBacklogStopsTheNextOnlyIfItBlocked(boolean blocks) {
+        startBatch();
+        EventLoopBudget loop = new EventLoopBudget(Runnable::run, loopNanos::get);
+        deliverLongSignals(loop);
+        Thread loopThread = Thread.currentThread();
+        probe = thread -> blocks && thread == loopThread ? ThreadProbe.UNKNOWN : 0;
+        AtomicInteger moved = new AtomicInteger();
+
+        loop.deliver("first", () -> check(4), pool, signal -> moved.incrementAndGet());
+        assertThat(moved).hasValue(0);
+        loop.deliver("next", () -> { }, pool, signal -> moved.incrementAndGet());
+
+        assertThat(moved).hasValue(blocks ? 1 : 0);
+    }
+
+    @Test
+    void theOverflowPoolLetsRequestsPassARealBatch() {
+        LibraryThreads library = new LibraryThreads(Duration.ofSeconds(1));
+        end.thenRun(library.retainThreads()::dispose);
+        for (int item = 0; item < 128 * PROCESSORS; item++) {
+            computeUntilTheEnd(library);
+        }
+        CompletableFuture<Void> passed = new CompletableFuture<>();
+
+        new Thread(() -> {
+            deliverLongSignals(EventLoopBudget.getOrCreateForEventLoop(Runnable::run, loopNanos::get));
+            Await.within(Await.PATIENCE, () -> {
+                library.deliver("request", () -> passed.complete(null), moved -> { });
+                deliverLongSignals(EventLoopBudget.ofCurrentThread());
+                return passed.isDone();
+            });
+        }).start();
+
+        assertThat(passed).succeedsWithin(Await.PATIENCE);
+    }
+
     @Test
     void tasksThatWaitForAClassInitializerAllStart() {
         useTheJvmsProbe();
@@ -154,6 +195,21 @@ class ComputingPoolTest {
         } finally {
             ManagementFactory.getThreadMXBean().setThreadCpuTimeEnabled(true);
             retained.dispose();
+        }
+    }
+
+    private void computeUntilTheEnd(LibraryThreads library) {
+        library.runOnOtherThread(() -> {
+            if (LongStream.range(0, 100_000).noneMatch(step -> end.isDone())) {
+                computeUntilTheEnd(library);
+            }
+        });
+    }
+
+    private void deliverLongSignals(EventLoopBudget loop) {
+        for (int item = 0; item < 3; item++) {
+            loop.deliver("item:" + item, () -> loopNanos.addAndGet(200_000_000), FixedBacklog.NO_BACKLOG,
+                    Runnable::run);
         }
     }
 
