@@ -22,10 +22,12 @@ final class BarChart {
     private static final int GAP = 28;
 
     private final List<Row> rows;
+    private final String machine;
     private final StringBuilder svg = new StringBuilder();
 
-    BarChart(List<Row> rows) {
+    BarChart(List<Row> rows, String machine) {
         this.rows = rows;
+        this.machine = machine;
     }
 
     String svg() {
@@ -36,7 +38,7 @@ final class BarChart {
                 of("withlock", "grants").stream()
                         .filter(row -> row.setting().toString().endsWith(WithLockSuite.AWAY)).toList());
         panels.values().removeIf(List::isEmpty);
-        int height = 50 + Math.max(1, panels.size()) * PANEL_HEIGHT;
+        int height = 95 + Math.max(1, panels.size()) * PANEL_HEIGHT;
         svg.append("""
                 <svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %1$d %2$d" width="%1$d" height="%2$d" \
                 role="img" font-family="system-ui, sans-serif" font-size="12">
@@ -54,6 +56,9 @@ final class BarChart {
             panel(top, panel.getKey(), panel.getValue());
             top += PANEL_HEIGHT;
         }
+        element("<text x=\"%d\" y=\"%d\">Each group of bars has its own scale.</text>", LEFT, height - 32);
+        element("<text x=\"%d\" y=\"%d\">%s</text>", LEFT, height - 14,
+                machine.replace("&", "&amp;").replace("<", "&lt;"));
         return svg.append("</svg>\n").toString();
     }
 
@@ -79,19 +84,20 @@ final class BarChart {
     private void panel(int top, String title, List<Row> panel) {
         List<String> groups = panel.stream().map(BarChart::group).distinct().toList();
         List<LockLibrary> libraries = shown(panel);
-        double most = panel.stream().mapToDouble(Row::value).max().orElse(1);
         double groupWidth = (double) (WIDTH - 2 * LEFT) / groups.size();
         double barWidth = (groupWidth - GAP) / libraries.size();
         int bottom = top + 42 + BARS_HEIGHT;
         element("<text x=\"%d\" y=\"%d\" font-size=\"14\" font-weight=\"600\">%s</text>", LEFT, top + 16, title);
         for (int g = 0; g < groups.size(); g++) {
+            String name = groups.get(g);
+            double most = panel.stream().filter(row -> group(row).equals(name)).mapToDouble(Row::value).max().orElse(1);
             double x = LEFT + g * groupWidth + GAP / 2.0;
             for (LockLibrary library : libraries) {
-                bar(value(panel, library, groups.get(g)), most, x, barWidth, bottom, library);
+                bar(value(panel, library, name), most, x, barWidth, bottom, library);
                 x += barWidth;
             }
             element("<text x=\"%.1f\" y=\"%d\" text-anchor=\"middle\">%s</text>",
-                    LEFT + (g + 0.5) * groupWidth, bottom + 18, groups.get(g));
+                    LEFT + (g + 0.5) * groupWidth, bottom + 18, name);
         }
         element("<line class=\"axis\" x1=\"%d\" y1=\"%d\" x2=\"%d\" y2=\"%d\"/>", LEFT, bottom, WIDTH - LEFT, bottom);
     }

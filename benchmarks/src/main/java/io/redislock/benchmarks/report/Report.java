@@ -52,27 +52,31 @@ public final class Report {
     private String page() {
         Map<String, List<Row>> suites =
                 rows.stream().collect(Collectors.groupingBy(Row::suite, LinkedHashMap::new, Collectors.toList()));
-        String server = environment.redis().startsWith("Valkey") ? environment.redis() : "Redis " + environment.redis();
         String head = """
                 # Benchmark results
 
-                %s and its clients on one machine: %d processors, %s, %s.
+                %s
                 Commit: %s.
                 A ÷ column is this library's value divided by the other's. See the [commands and methods](../README.md).
                 Redisson has [reduced threads](../README.md#libraries), unless its column says otherwise.
 
-                """.formatted(server, environment.cpus(), environment.os(), environment.jvm(),
-                environment.versions().getOrDefault("commit", "unknown"));
+                """.formatted(machine(), environment.versions().getOrDefault("commit", "unknown"));
         return suites.values().stream().map(suite -> new MarkdownTable(environment, suite).text()
                         + (suite.stream().anyMatch(shortened::contains) ? SHORTENED_NOTICE : ""))
                 .collect(Collectors.joining("\n", head, ""));
+    }
+
+    private String machine() {
+        String server = environment.redis().startsWith("Valkey") ? environment.redis() : "Redis " + environment.redis();
+        return "%s and its clients on one machine: %d processors, %s, %s."
+                .formatted(server, environment.cpus(), environment.os(), environment.jvm());
     }
 
     public void write(Path folder) {
         try {
             Files.createDirectories(folder);
             Files.writeString(folder.resolve(TABLE), page());
-            Files.writeString(folder.resolve(CHART), new BarChart(rows).svg());
+            Files.writeString(folder.resolve(CHART), new BarChart(rows, machine()).svg());
         } catch (IOException unwritable) {
             throw new UncheckedIOException("Could not write to " + folder, unwritable);
         }

@@ -76,6 +76,7 @@ class ReportTest {
         // Three bars, and three squares in the legend.
         assertThat(chart.getElementsByTagName("rect").getLength()).isEqualTo(6);
         assertThat(chart.getElementsByTagName("text").item(3).getTextContent()).startsWith("A free key");
+        assertThat(chart.getDocumentElement().getTextContent()).contains("processors", "its own scale");
     }
 
     @Test
