@@ -5,6 +5,7 @@ on:
   pull_request:
   schedule:
     - cron: '17 2 * * *' # with the full matrix
+  workflow_dispatch: # also with the full matrix
 concurrency:
   group: ${{ github.workflow }}-${{ github.event_name }}-${{ github.ref }}
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
@@ -51,7 +52,8 @@ jobs:
       - name: Run ${{ matrix.parts }}
         run: >-
           sudo env "PATH=$PATH" "JAVA_HOME=$JAVA_HOME" "JDK25_HOME=$JAVA_HOME_25_X64"
-          .ci/run ${{ github.event_name == 'schedule' && '--full' || '' }} machine ${{ matrix.parts }}
+          .ci/run ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '--full' || '' }}
+          machine ${{ matrix.parts }}
       - name: Make what root has written readable
         if: ${{ !cancelled() }}
         run: sudo chown -R "$USER" . ~/.m2

@@ -37,6 +37,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 /** Callers' code keeps one of two event loops, and the other callers do not suffer. */
 @Tag("slow")
+@Tag("versions")
 class BlockedEventLoopTest {
 
     private static final String CULPRIT = "culprit";

@@ -45,6 +45,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 /** The check of the server lets the locks connect and reconnect in setups that hide or blur what it looks at. */
 @Tag("slow")
+@Tag("versions")
 class ReconnectSetupsTest {
 
     @RegisterExtension

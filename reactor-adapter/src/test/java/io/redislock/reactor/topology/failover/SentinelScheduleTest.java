@@ -10,6 +10,7 @@ import java.util.Random;
 import java.util.SplittableRandom;
 import java.util.stream.LongStream;
 import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
@@ -54,6 +55,16 @@ class SentinelScheduleTest {
                 throw new AssertionError(failure + ", with -Dseed=" + seed + " after:" + history, failure);
             }
         }
+    }
+
+    /** The fixed seeds draw neither of these. The crash raises the epoch, which makes the first files stale. */
+    @Test
+    void instancesIgnoreStaleFilesThatNameAServerWhichReturnedAsAReplica() {
+        SentinelOperator operator = new SentinelOperator(deployment);
+
+        operator.crash(false);
+        operator.restartSentinels(List.of(0, 1), ConfigFile.STALE, false, true);
+        operator.restartSentinels(List.of(0, 1, 2), ConfigFile.STALE, false, true);
     }
 
     private Runnable prepare(Action action, SentinelOperator operator) {
