@@ -154,7 +154,7 @@ public @interface Locked {
      * {@return the warnings about this method that are not to be logged, because the code is meant that way} Each
      * warning that can be suppressed gives its name: {@code self-call}, {@code late-body}, {@code http-client},
      * {@code listener}, {@code kafka-listener}, {@code message-listener}, {@code native-image}, {@code repeated-job},
-     * {@code short-hold} or {@code skipped-retry}.
+     * {@code short-hold}, {@code skipped-retry} or {@code pooled-buffers}.
      */
     String[] suppressWarnings() default {};
 }

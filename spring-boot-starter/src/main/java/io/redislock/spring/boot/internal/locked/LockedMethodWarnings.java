@@ -24,8 +24,9 @@ public final class LockedMethodWarnings {
     static final String REPEATED_JOB = "repeated-job";
     static final String SHORT_HOLD = "short-hold";
     static final String SKIPPED_RETRY = "skipped-retry";
+    static final String POOLED_BUFFERS = "pooled-buffers";
     private static final List<String> SUPPRESSIBLE_NAMES = List.of(SELF_CALL, LATE_BODY, HTTP_CLIENT, LISTENER,
-            KAFKA_LISTENER, MESSAGE_LISTENER, NATIVE_IMAGE, REPEATED_JOB, SHORT_HOLD, SKIPPED_RETRY);
+            KAFKA_LISTENER, MESSAGE_LISTENER, NATIVE_IMAGE, REPEATED_JOB, SHORT_HOLD, SKIPPED_RETRY, POOLED_BUFFERS);
 
     private static final AsyncLogger LOG = AsyncLogger.of(Locked.class);
 
