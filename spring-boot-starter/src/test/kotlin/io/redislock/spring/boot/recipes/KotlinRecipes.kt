@@ -10,8 +10,11 @@ import io.redislock.reactor.withLocksAndAwait
 import io.redislock.spring.boot.Locked
 import kotlin.time.Duration.Companion.minutes
 import kotlin.time.Duration.Companion.seconds
+import kotlinx.coroutines.async
+import kotlinx.coroutines.awaitAll
 import kotlinx.coroutines.delay
 import kotlinx.coroutines.flow.Flow
+import kotlinx.coroutines.supervisorScope
 import org.springframework.scheduling.annotation.EnableScheduling
 import org.springframework.scheduling.annotation.Scheduled
 import org.springframework.web.bind.annotation.GetMapping
@@ -75,6 +78,21 @@ internal class EventController(private val locks: ReactiveRedisLocks, private va
     @GetMapping("/events", produces = ["text/event-stream"])
     fun events(): Flow<String> =
         locks.withLockAsFlow("events", locks.defaults().autoRenew(10.minutes)) { readEvents() }
+    // end
+}
+
+internal class Profiles(
+    private val locks: ReactiveRedisLocks,
+    private val saveRow: suspend (String) -> Unit,
+    private val updateIndex: suspend (String) -> Unit,
+) {
+
+    // snippet: kotlin-parallel-writes
+    suspend fun save(id: String) {
+        locks.withLockAndAwait("profile:$id", locks.defaults().finishOnCancel()) {
+            supervisorScope { listOf(async { saveRow(id) }, async { updateIndex(id) }) }.awaitAll()
+        }
+    }
     // end
 }
 

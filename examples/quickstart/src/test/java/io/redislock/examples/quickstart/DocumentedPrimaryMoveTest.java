@@ -1,0 +1,172 @@
+package io.redislock.examples.quickstart;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.lettuce.core.api.StatefulRedisConnection;
+import io.lettuce.core.api.sync.RedisCommands;
+import io.lettuce.core.codec.StringCodec;
+import io.lettuce.core.output.NestedMultiOutput;
+import io.lettuce.core.protocol.CommandArgs;
+import io.redislock.LockOptions;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.Documentation;
+import io.redislock.testsupport.EmbeddedRedis;
+import java.nio.charset.StandardCharsets;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/** Runs the documented steps that move a primary, beside two replicas, held locks and an application's connection. */
+@Tag("slow")
+class DocumentedPrimaryMoveTest {
+
+    private static final Pattern CODE = Pattern.compile("`([^`]+)`");
+
+    private final List<EmbeddedRedis> started = new ArrayList<>();
+    private final EmbeddedRedis old = startServer();
+    private final EmbeddedRedis target = startServer();
+    private final List<EmbeddedRedis> replicas = List.of(startServer(), startServer());
+    private final List<EmbeddedRedis> sentinels = Stream.generate(() -> start("sentinel announce-ip 127.0.0.1",
+            "sentinel monitor main 127.0.0.1 " + old.port() + " 2", "sentinel failover-timeout main 5000"))
+            .limit(3).toList();
+    private final RedisClient client = RedisClient.create(sentinels.stream().map(each -> "127.0.0.1:" + each.port())
+            .collect(Collectors.joining(",", "redis-sentinel://", "#main")));
+    private final RedisCommands<String, String> application = client.connect().sync();
+    private final ReactiveRedisLocks locks = ReactiveRedisLocks.create(client);
+
+    @BeforeEach
+    void deploy() {
+        application.set("cart", "full");
+        replicas.forEach(replica -> run(replica, "REPLICAOF <old-host> <old-port>"));
+        sentinels.forEach(sentinel -> run(sentinel, "SENTINEL DEBUG info-period 1000"));
+        awaitReply(replicas, "INFO replication", "master_link_status:up");
+        awaitReply(sentinels, "INFO sentinel", "slaves=2,sentinels=3");
+    }
+
+    @AfterEach
+    void stop() {
+        try {
+            locks.close().block(Await.PATIENCE);
+        } finally {
+            client.shutdown();
+            started.forEach(EmbeddedRedis::close);
+        }
+    }
+
+    @Test
+    void documentedStepsKeepDataLocksConnectionsAndTheNextFailover() {
+        LockOptions patient = locks.defaults().expiry(Duration.ofMinutes(5)).commandTimeout(Await.PATIENCE);
+        RedisLock plain = locks.acquireOrFail("plain", patient).block();
+        RedisLock replicated = locks.acquireOrFail("replicated", patient.replicas(2)).block();
+        AtomicBoolean moving = new AtomicBoolean(true);
+        CompletableFuture<Long> acknowledged = CompletableFuture.supplyAsync(() -> writeWhile(moving));
+
+        moveAsDocumented();
+
+        moving.set(false);
+        assertThat(acknowledged).succeedsWithin(Await.PATIENCE);
+        assertThat(replicated.extend(patient.expiry()).block()).isTrue();
+
+        target.kill();
+        sentinels.forEach(sentinel -> run(sentinel, "SENTINEL SET <name> down-after-milliseconds 1500"));
+        Await.until("a replica is promoted",
+                () -> replicas.stream().anyMatch(replica -> run(replica, "INFO replication").contains("role:master")));
+
+        assertThat(application.setGet("cart", "paid")).isEqualTo("full");
+        assertThat(application.scard("orders")).isPositive().isEqualTo(acknowledged.join());
+        assertThat(application.mget("plain", "replicated")).extracting(entry -> entry.getValue())
+                .containsExactly(plain.value(), replicated.value());
+        Await.until("the lock is extended", () -> plain.extend(patient.expiry()).onErrorReturn(false).block());
+    }
+
+    @Test
+    void aFailoverBehindTheSentinelsBacksStrandsTheReplicasAndTheApplication() {
+        run(target, "REPLICAOF <old-host> <old-port>");
+        Await.until("it is online", () -> run(old, "INFO replication").contains(target.port() + ",state=online"));
+        sentinels.forEach(sentinel -> run(sentinel, "SENTINEL REMOVE <name>"));
+        run(old, "FAILOVER TO 127.0.0.1 " + target.port());
+        awaitReply(List.of(target), "INFO replication", "role:master");
+        sentinels.forEach(sentinel -> run(sentinel, "SENTINEL MONITOR <name> 127.0.0.1 " + target.port() + " 2"));
+
+        awaitReply(sentinels, "INFO sentinel", "slaves=1,sentinels=3");
+        assertThat(replicas).allMatch(each -> run(each, "INFO replication").contains("master_port:" + old.port()));
+        assertThatThrownBy(() -> application.set("cart", "paid")).hasMessageContaining("READONLY");
+    }
+
+    private void moveAsDocumented() {
+        run(target, code(1, 0));
+        awaitReply(List.of(target), code(1, 1), code(1, 2));
+
+        run(target, code(2, 0));
+        awaitReply(sentinels, code(2, 1), code(2, 2) + ", 1,");
+
+        run(old, code(3, 0));
+        run(sentinels.get(0), code(3, 1));
+
+        awaitReply(sentinels, code(4, 0), ", " + target.port());
+        run(old, code(4, 1));
+
+        awaitReply(sentinels, code(5, 0), "port, " + target.port());
+        awaitReply(replicas, code(5, 1), target.port() + "\r\n" + code(5, 2));
+        old.kill();
+
+        for (EmbeddedRedis sentinel : sentinels) {
+            run(sentinel, code(6, 0));
+            awaitReply(List.of(sentinel), code(6, 1), "slaves=2,sentinels=3");
+        }
+
+        run(target, code(7, 0));
+    }
+
+    private long writeWhile(AtomicBoolean moving) {
+        long[] written = {0};
+        Await.within(Duration.ofMinutes(5), () -> {
+            application.sadd("orders", Long.toString(++written[0]));
+            return !moving.get();
+        });
+        return written[0];
+    }
+
+    private static String code(int step, int index) {
+        String text = Documentation.section("Sentinel").split("(?m)^\\d\\. ")[step];
+        return CODE.matcher(text).results().toList().get(index).group(1);
+    }
+
+    private void awaitReply(List<EmbeddedRedis> servers, String command, String part) {
+        servers.forEach(server -> Await.until(command + " shows " + part, () -> run(server, command).contains(part)));
+    }
+
+    private String run(EmbeddedRedis server, String command) {
+        String[] words = command.replace("<name>", "main").replace("<old-host> <old-port>", "127.0.0.1 " + old.port())
+                .split(" ", 2);
+        try (StatefulRedisConnection<String, String> connection = client.connect(RedisURI.create(server.uri()))) {
+            return connection.sync().dispatch(() -> words[0].getBytes(StandardCharsets.US_ASCII),
+                    new NestedMultiOutput<>(StringCodec.UTF8),
+                    new CommandArgs<>(StringCodec.UTF8).addValues(words[1].split(" "))).toString();
+        }
+    }
+
+    private EmbeddedRedis startServer() {
+        return start("repl-diskless-sync-delay 0");
+    }
+
+    private EmbeddedRedis start(String... config) {
+        EmbeddedRedis server = EmbeddedRedis.start(config);
+        started.add(server);
+        return server;
+    }
+}
