@@ -79,8 +79,7 @@ final class Contender {
                 answer("requested");
             }
             case "mix" -> answer("mixed " + new MixedLoad(client, counter())
-                    .runBeside(Job.valueOf(words[2]), Double.parseDouble(words[3]), Integer.parseInt(words[4]))
-                    .format());
+                    .runBeside(Job.valueOf(words[2]), Double.parseDouble(words[3])).format());
             case "serve" -> answer("serving "
                     + EndpointApplication.start(uri, client, client(LockLibrary.REDISSON_DEFAULT)));
             case "call" -> answer("rate " + calls(client, library, Integer.parseInt(words[2]),

@@ -21,6 +21,8 @@ public final class MixedLoad {
     /** The default wait for a lock. A request that fails in any way gets this latency. */
     public static final long FAILED_MILLIS = 10_000;
 
+    /** This does not divide the blocking time, so that the requests meet every phase of a job. */
+    private static final long ARRIVAL_GAP_NANOS = Duration.ofMillis(23).toNanos();
     private static final double HEAD_START_SHARE = 0.25;
 
     /** The latencies are in milliseconds, from when each request was due. */
@@ -64,8 +66,7 @@ public final class MixedLoad {
         counter.reset(prefix);
     }
 
-    Turn runBeside(Job job, double seconds, int gapMillis) {
-        long gapNanos = Duration.ofMillis(gapMillis).toNanos();
+    Turn runBeside(Job job, double seconds) {
         ThreadMXBean threads = ManagementFactory.getThreadMXBean();
         threads.resetPeakThreadCount();
         CompletableFuture<Void> ended = itemsOf(job).then().toFuture();
@@ -74,9 +75,9 @@ public final class MixedLoad {
         List<CompletableFuture<Double>> shared = new ArrayList<>();
         long itemsBefore = items.sum();
         long start = System.nanoTime();
-        for (long due = start; due - start < seconds * (1 - HEAD_START_SHARE) * 1e9; due += 2 * gapNanos) {
+        for (long due = start; due - start < seconds * (1 - HEAD_START_SHARE) * 1e9; due += 2 * ARRIVAL_GAP_NANOS) {
             own.add(requestAt(due, "own:" + own.size()));
-            shared.add(requestAt(due + gapNanos, "shared"));
+            shared.add(requestAt(due + ARRIVAL_GAP_NANOS, "shared"));
         }
         double rate = (items.sum() - itemsBefore) * 1e9 / (System.nanoTime() - start);
         running = false;

@@ -24,9 +24,6 @@ record MixedSuite(List<Case> cases) implements Suite {
 
     private static final int SECONDS_PER_CASE = 36;
     private static final int CALLS_OF_NEW_JVM = 600;
-    /** The time between two requests does not divide the blocking time, so that they meet every phase of a job. */
-    private static final int GAP_MILLIS = 23;
-    private static final int GAP_MILLIS_IN_NEW_JVM = 50;
     private static final String HEAP = "512m";
     /** With reduced threads, Redisson's commands time out beside 64 handlers that block. */
     private static final List<LockLibrary> LIBRARIES =
@@ -52,11 +49,11 @@ record MixedSuite(List<Case> cases) implements Suite {
             process.answer("rate");
             process.order("count " + library + " " + library.key("mixed") + " 4 " + seconds + " " + System.nanoTime());
             process.answer("counted");
-            runBeside(process, Job.PAGES_64, seconds, GAP_MILLIS);
+            runBeside(process, Job.PAGES_64, seconds);
         }
 
-        Turn runBeside(ContenderProcess process, Job job, double seconds, int gapMillis) {
-            process.order("mix " + library + " " + job + " " + seconds + " " + gapMillis);
+        Turn runBeside(ContenderProcess process, Job job, double seconds) {
+            process.order("mix " + library + " " + job + " " + seconds);
             return Turn.parse(process.answer("mixed"));
         }
 
@@ -66,7 +63,7 @@ record MixedSuite(List<Case> cases) implements Suite {
                 process.order("request " + library + " " + CALLS_OF_NEW_JVM);
                 process.answer("requested");
                 neighbors.all(neighbor -> neighbor.order("spin"), neighbor -> neighbor.answer("spinning"));
-                return runBeside(process, cold.job, seconds, GAP_MILLIS_IN_NEW_JVM);
+                return runBeside(process, cold.job, seconds);
             }
         }
     }
@@ -131,7 +128,7 @@ record MixedSuite(List<Case> cases) implements Suite {
                         warm.put(service, process);
                         service.warmUp(process, 2 * turn);
                     }
-                    return service.runBeside(process, each.job, turn, GAP_MILLIS);
+                    return service.runBeside(process, each.job, turn);
                 }).forEach((service, turns) -> report(bench.results(), service, each, turns));
             }
         } finally {
