@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisException;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.api.sync.RedisCommands;
@@ -84,7 +85,7 @@ class DocumentedPrimaryMoveTest {
         target.kill();
         sentinels.forEach(sentinel -> run(sentinel, "SENTINEL SET <name> down-after-milliseconds 1500"));
         Await.until("a replica is promoted",
-                () -> replicas.stream().anyMatch(replica -> run(replica, "INFO replication").contains("role:master")));
+                () -> replicas.stream().anyMatch(replica -> shows(replica, "INFO replication", "role:master")));
 
         assertThat(application.setGet("cart", "paid")).isEqualTo("full");
         assertThat(application.scard("orders")).isPositive().isEqualTo(acknowledged.join());
@@ -147,7 +148,16 @@ class DocumentedPrimaryMoveTest {
     }
 
     private void awaitReply(List<EmbeddedRedis> servers, String command, String part) {
-        servers.forEach(server -> Await.until(command + " shows " + part, () -> run(server, command).contains(part)));
+        servers.forEach(server -> Await.until(command + " shows " + part, () -> shows(server, command, part)));
+    }
+
+    /** A Sentinel that reconfigures a server also closes all its connections, which can include this one. */
+    private boolean shows(EmbeddedRedis server, String command, String part) {
+        try {
+            return run(server, command).contains(part);
+        } catch (RedisException closed) {
+            return false;
+        }
     }
 
     private String run(EmbeddedRedis server, String command) {
