@@ -157,6 +157,7 @@ internal class PooledBuffersTest {
         download.proceed.complete(Unit)
         val locks = context.getBean(ReactiveRedisLocks::class.java)
         Await.until("the lock is free") { locks.query("file").block() == null }
+        assertThat(download.buffers.isEmpty()).isEqualTo(path in listOf("stream", "stopped"))
         return !Await.within(patience) { download.buffers.all { it.refCnt() == 0 } }
     }
 
