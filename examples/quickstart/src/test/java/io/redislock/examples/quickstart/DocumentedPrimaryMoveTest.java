@@ -53,7 +53,7 @@ class DocumentedPrimaryMoveTest {
     void deploy() {
         application.set("cart", "full");
         replicas.forEach(replica -> run(replica, "REPLICAOF <old-host> <old-port>"));
-        sentinels.forEach(sentinel -> run(sentinel, "SENTINEL DEBUG info-period 1000"));
+        sentinels.forEach(sentinel -> run(sentinel, "SENTINEL DEBUG info-period 1000 tilt-period 1000"));
         awaitReply(replicas, "INFO replication", "master_link_status:up");
         awaitReply(sentinels, "INFO sentinel", "slaves=2,sentinels=3");
     }
@@ -88,6 +88,7 @@ class DocumentedPrimaryMoveTest {
                 () -> replicas.stream().anyMatch(replica -> shows(replica, "INFO replication", "role:master")));
 
         assertThat(application.setGet("cart", "paid")).isEqualTo("full");
+        assertThat(application.get("latest")).isEqualTo("kept");
         assertThat(application.scard("orders")).isPositive().isEqualTo(acknowledged.join());
         assertThat(application.mget("plain", "replicated")).extracting(entry -> entry.getValue())
                 .containsExactly(plain.value(), replicated.value());
@@ -115,22 +116,28 @@ class DocumentedPrimaryMoveTest {
         run(target, code(2, 0));
         awaitReply(sentinels, code(2, 1), code(2, 2) + ", 1,");
 
+        run(target, "CLIENT PAUSE 1000 WRITE"); // It lags behind the next write.
+        application.set("latest", "kept");
         run(old, code(3, 0));
-        run(sentinels.get(0), code(3, 1));
+        Pattern caughtUp = Pattern.compile("(?s)port=%d,state=online,%s=(\\d+),.*%s:\\1\\s"
+                .formatted(target.port(), code(3, 2), code(3, 3)));
+        Await.until("it has caught up", () -> caughtUp.matcher(run(old, code(3, 1))).find());
 
-        awaitReply(sentinels, code(4, 0), ", " + target.port());
-        run(old, code(4, 1));
+        awaitReply(sentinels.subList(0, 1), code(4, 0), "OK");
 
-        awaitReply(sentinels, code(5, 0), "port, " + target.port());
-        awaitReply(replicas, code(5, 1), target.port() + "\r\n" + code(5, 2));
+        awaitReply(sentinels, code(5, 0), ", " + target.port());
+        run(old, code(5, 1));
+
+        awaitReply(sentinels, code(6, 0), "port, " + target.port());
+        awaitReply(replicas, code(6, 1), target.port() + "\r\n" + code(6, 2));
         old.kill();
 
         for (EmbeddedRedis sentinel : sentinels) {
-            run(sentinel, code(6, 0));
-            awaitReply(List.of(sentinel), code(6, 1), "slaves=2,sentinels=3");
+            run(sentinel, code(7, 0));
+            awaitReply(List.of(sentinel), code(7, 1), "slaves=2,sentinels=3");
         }
 
-        run(target, code(7, 0));
+        run(target, code(8, 0));
     }
 
     private long writeWhile(AtomicBoolean moving) {
