@@ -134,7 +134,9 @@ class TimerThreadTest {
         watch("successor", locks.withLock("a", lock -> Mono.fromRunnable(() -> see("successor works"))));
         watch("maximum", locks.withLockMany("b", lease.autoRenew(LEASE), lock -> work("maximum", lock)));
         watch("permit", locks.withLock("c", lease.permits(2).noRenewal(), lock -> work("permit", lock)));
-        watch("keys", locks.withLocks(List.of("d", "e"), lease.noRenewal(), both -> work("keys", both.get("d"))));
+        // Either lease may end first, and the other is then released.
+        watch("keys", locks.withLocks(List.of("d", "e"), lease.noRenewal(),
+                both -> work("keys", both.get("d")).and(work("keys", both.get("e")))));
         watch("at least", locks.withLock("f", lease.holdAtLeast(BRIEF), lock -> Mono.empty()));
 
         List.of("unrenewed", "maximum", "permit", "keys").forEach(this::awaitLoss);
