@@ -104,10 +104,12 @@ internal class StreamTransactionTest {
         assertCommitted(2)
     }
 
+    /** The work's pause lets a rollback that does not wait go first. */
     @ParameterizedTest
     @MethodSource("consumers")
     fun cancelDuringFinishingWorkOfTheConsumerFailsTheCommit(caller: Caller, passedOn: Boolean) = inApplication {
-        val work = plain.finishingMono("work", write(2).then(gate.asMono()).then(write(3)).thenReturn(0))
+        val pause = gate.asMono().then(Mono.delay(Duration.ofMillis(150)))
+        val work = plain.finishingMono("work", write(2).then(pause).then(write(3)).thenReturn(0))
         val rows = if (passedOn) requiresNew.flux(endless) else endless
         val consumed = stream(caller, Shape.FLUX, rows).concatMap { work }
         val call = start(caller, write(0).thenMany(consumed.timeoutTo(write(4).thenMany(Flux.empty()))).then())

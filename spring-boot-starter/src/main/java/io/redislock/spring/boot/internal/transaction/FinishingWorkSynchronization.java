@@ -2,8 +2,11 @@ package io.redislock.spring.boot.internal.transaction;
 
 import io.redislock.reactor.internal.work.WorkTracker;
 import java.util.Set;
+import java.util.concurrent.CopyOnWriteArraySet;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.Ordered;
+import org.springframework.transaction.reactive.TransactionContext;
+import org.springframework.transaction.reactive.TransactionContextManager;
 import org.springframework.transaction.reactive.TransactionSynchronization;
 import reactor.core.publisher.Mono;
 
@@ -15,7 +18,8 @@ import reactor.core.publisher.Mono;
 final class FinishingWorkSynchronization implements TransactionSynchronization, Ordered {
 
     private final WorkTracker tracker = new WorkTracker();
-    private volatile boolean commits;
+    /** During a {@link TransactionLoan}, the borrower may try to commit while the lender rolls back. */
+    private final Set<TransactionContext> committing = new CopyOnWriteArraySet<>();
 
     private FinishingWorkSynchronization() {
     }
@@ -52,13 +56,13 @@ final class FinishingWorkSynchronization implements TransactionSynchronization, 
     /** An error here must not be a {@code TransactionException}, after which Spring would skip the rollback. */
     @Override
     public Mono<Void> beforeCommit(boolean readOnly) {
-        commits = true;
-        return tracker.awaitBeforeCommit();
+        return TransactionContextManager.currentContext().doOnNext(committing::add).then(tracker.awaitBeforeCommit());
     }
 
     /** Spring calls this before a commit too. */
     @Override
     public Mono<Void> beforeCompletion() {
-        return commits ? Mono.empty() : tracker.awaitBeforeRollback();
+        return TransactionContextManager.currentContext()
+                .flatMap(context -> committing.contains(context) ? Mono.empty() : tracker.awaitBeforeRollback());
     }
 }
