@@ -159,8 +159,10 @@ class LockedAtStartupTest {
             result = script.apply(this);
         }
 
+        /** Asks again if the reply was so quick that the subscribing thread delivers it. */
         Mono<Boolean> onTheEventLoop(Mono<Boolean> call) {
-            return redis.hasKey("seeded").flatMap(seeded -> call);
+            return redis.hasKey("seeded").flatMap(seeded ->
+                    Thread.currentThread().getName().startsWith("lettuce-") ? call : onTheEventLoop(call));
         }
     }
 
