@@ -73,6 +73,7 @@ class DocumentedPrimaryMoveTest {
         LockOptions patient = locks.defaults().expiry(Duration.ofMinutes(5)).commandTimeout(Await.PATIENCE);
         RedisLock plain = locks.acquireOrFail("plain", patient).block();
         RedisLock replicated = locks.acquireOrFail("replicated", patient.replicas(2)).block();
+        RedisLock renewed = locks.acquireOrFail("renewed", locks.defaults().autoRenew(Duration.ofHours(1))).block();
         AtomicBoolean moving = new AtomicBoolean(true);
         CompletableFuture<Long> acknowledged = CompletableFuture.supplyAsync(() -> writeWhile(moving));
 
@@ -81,6 +82,7 @@ class DocumentedPrimaryMoveTest {
         moving.set(false);
         assertThat(acknowledged).succeedsWithin(Await.PATIENCE);
         assertThat(replicated.extend(patient.expiry()).block()).isTrue();
+        assertThat(renewed.release().block()).isTrue();
 
         target.kill();
         sentinels.forEach(sentinel -> run(sentinel, "SENTINEL SET <name> down-after-milliseconds 1500"));
