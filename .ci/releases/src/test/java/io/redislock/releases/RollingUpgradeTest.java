@@ -116,8 +116,14 @@ class RollingUpgradeTest {
     @ParameterizedTest
     @ValueSource(strings = {"plain", "fenced"})
     void contendingVersionsLoseNoUpdate(String kind) {
+        redis.set(key, "0");
         PEERS.forEach(peer -> peer.send("increment", key, kind, 100));
 
+        // The peers take turns, so even the first reply waits for the work of all, which grows with each release.
+        for (int shares = 1; shares < PEERS.size(); shares++) {
+            int updates = 100 * shares;
+            Await.until("the counter reaches " + updates, () -> Integer.parseInt(redis.get(key)) >= updates);
+        }
         assertThat(PEERS).map(PeerProcess::reply).containsOnly("100");
         assertThat(redis.get(key)).asInt().isEqualTo(100 * PEERS.size());
     }
