@@ -74,6 +74,7 @@ class DocumentedPrimaryMoveTest {
         RedisLock plain = locks.acquireOrFail("plain", patient).block();
         RedisLock replicated = locks.acquireOrFail("replicated", patient.replicas(2)).block();
         RedisLock renewed = locks.acquireOrFail("renewed", locks.defaults().autoRenew(Duration.ofHours(1))).block();
+        client.connectPubSub().sync().subscribe("news");
         AtomicBoolean moving = new AtomicBoolean(true);
         CompletableFuture<Long> acknowledged = CompletableFuture.supplyAsync(() -> writeWhile(moving));
 
@@ -129,6 +130,10 @@ class DocumentedPrimaryMoveTest {
 
         awaitReply(sentinels, code(5, 0), ", " + target.port());
         run(old, code(5, 1));
+        run(old, code(5, 2));
+        // Left alone, the subscriber would move only when the pause of 30 s ends.
+        assertThat(Await.within(Duration.ofSeconds(15), () -> shows(target, "PUBSUB NUMSUB news", "news, 1")))
+                .as("the subscriber has moved").isTrue();
 
         awaitReply(sentinels, code(6, 0), "port, " + target.port());
         awaitReply(replicas, code(6, 1), target.port() + "\r\n" + code(6, 2));
