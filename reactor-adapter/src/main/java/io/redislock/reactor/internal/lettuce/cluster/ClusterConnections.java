@@ -102,7 +102,7 @@ public final class ClusterConnections implements Connections {
 
     @Override
     public Mono<StatefulRedisConnection<String, String>> openBeside(PrimaryConnection server) {
-        return connecting.apply(nodes.endpointAt(addressOf(server)));
+        return connecting.apply(nodes.endpointAt(addressOf(server)).forWait());
     }
 
     @Override

@@ -14,6 +14,9 @@ import reactor.core.publisher.Mono;
  *     doubles each time it expires, up to the timeout in the user's URI.
  * <li>Attempts that start meanwhile get the usual, shorter one, so that a frozen server does not delay a failover.
  * </ul>
+ *
+ * <p>Only attempts at the main connection compete in this way. A further connection delays no failover, so it always
+ * gets the extended timeout.
  */
 final class AdaptiveConnectTimeout {
 
@@ -42,8 +45,15 @@ final class AdaptiveConnectTimeout {
             if (!extendedInUse.compareAndSet(false, true)) {
                 return attempt.apply(usualTimeout);
             }
+            return runAttemptWithExtendedTimeout(
+                    limit -> Mono.using(() -> limit, attempt, used -> extendedInUse.set(false)));
+        });
+    }
+
+    <T> Mono<T> runAttemptWithExtendedTimeout(Function<Duration, Mono<T>> attempt) {
+        return Mono.defer(() -> {
             Duration limit = extendedTimeout;
-            return Mono.using(() -> limit, attempt, used -> extendedInUse.set(false))
+            return attempt.apply(limit)
                     .doOnError(ConnectFailures::isTimeout, timeout -> extendedTimeout = clamp(limit.multipliedBy(2)));
         });
     }

@@ -4,6 +4,7 @@ import io.lettuce.core.RedisBusyException;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.ScriptOutputType;
+import io.lettuce.core.api.StatefulConnection;
 import io.lettuce.core.api.sync.RedisCommands;
 import io.lettuce.core.codec.StringCodec;
 import io.lettuce.core.output.StatusOutput;
@@ -11,12 +12,15 @@ import io.lettuce.core.protocol.CommandArgs;
 import io.lettuce.core.protocol.CommandType;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
+import io.redislock.testsupport.FaultProxy;
 import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import reactor.core.publisher.Flux;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -56,6 +60,23 @@ class RedisEndpointConnectorTest {
 
         assertThatThrownBy(() -> endpoint.connectToPrimary(key).block(Await.PATIENCE))
                 .matches(ConnectFailures::isTimeout).hasMessageContaining(Integer.toString(server.port()));
+    }
+
+    @Test
+    @Tag("thorough")
+    void furtherConnectionsReachADistantServerDuringAReconnect() {
+        try (FaultProxy proxy = FaultProxy.to(server)) {
+            proxy.delayReplies(Duration.ofMillis(1100)); // The handshake outlasts the usual timeout of 2 s.
+            RedisEndpointConnector distant = new RedisEndpointConnector(client, RedisURI.create(proxy.uri()));
+
+            List<Boolean> open = Flux.just(distant, distant.forWait(), distant.forPubSub())
+                    .flatMap(connector -> connector.connectToPrimary("app:unused"))
+                    .map(StatefulConnection::isOpen)
+                    .collectList()
+                    .block(Await.PATIENCE);
+
+            assertThat(open).containsExactly(true, true, true);
+        }
     }
 
     @ParameterizedTest
