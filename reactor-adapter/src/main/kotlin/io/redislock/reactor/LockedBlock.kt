@@ -60,7 +60,7 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
         runCatching {
             scope.markLocksInUse()
             withReactorContext(scope.contextForWork(caller.reactor())) {
-                if (finishOnCancel) despiteCancel(lock, scope, block) else whileHeld(lock, Flux.empty(), block)
+                if (finishOnCancel) despiteCancel(lock, scope, block) else whileHeld(lock, scope, Flux.empty(), block)
             }
         }.onFailure(WorkErrorMarker::markAsFromWork)
     running.dispose()
@@ -119,7 +119,8 @@ private suspend fun <T> despiteCancel(
     val caller = currentCoroutineContext()
     scope.trackAsFinishingWork(caller.reactor()) { !caller.isActive }
     caller.ensureActive() // an earlier cancel may have released the enclosing locks, or ended a transaction
-    val outcome = runCatching { withContext(NonCancellable) { whileHeld(lock, scope.enclosingLockLosses(), block) } }
+    val outcome =
+        runCatching { withContext(NonCancellable) { whileHeld(lock, scope, scope.enclosingLockLosses(), block) } }
     if (!caller.isActive) {
         outcome.onFailure { GuardedWork.logUnawaited(lock, it) }
         caller.ensureActive()
@@ -146,18 +147,20 @@ internal suspend fun Mono<RedisLock>.awaitLock(): RedisLock? =
  */
 private suspend fun <T> whileHeld(
     lock: RedisLock,
+    scope: WorkScope,
     otherLosses: Flux<LockLostException>,
     block: suspend CoroutineScope.(RedisLock) -> T,
 ): T =
     coroutineScope {
         val watch = Job(coroutineContext.job)
+        watch.invokeOnCompletion { if (it is CancellationException) scope.cancelWork {} } // by the caller
         val watching = Disposables.composite()
         try {
             coroutineScope {
                 val work = coroutineContext.job
                 fun end(failure: Throwable) {
                     if (work.isActive) { // else the block is ending already, and the caller gets its own failure
-                        watch.completeExceptionally(failure)
+                        scope.cancelWork { watch.completeExceptionally(failure) }
                     }
                 }
                 watching.add(lock.lost().subscribe({ end(LockLostException(lock.key(), it, lock.isRevoked)) }, ::end))

@@ -107,7 +107,7 @@ public final class CallingThreadWork<T extends @Nullable Object> {
             scope.markLocksInUse();
             lock.lost().<Throwable>map(lock::createLossError).onErrorResume(Mono::just).subscribe(loss -> {
                 stopWaiting(loss);
-                interrupter.interrupt();
+                scope.cancelWork(interrupter::interrupt);
             });
             if (lock.isAcquired()) {
                 result = callWithThreadMarked(lock.handle());

@@ -22,10 +22,10 @@ public final class FinishingWork {
     public static final Duration LATE_STATEMENT_MARGIN = Duration.ofMillis(50);
 
     /**
-     * How long a rollback waits for a cancel to reach the work. {@code asFlow()} passes one on only after a dispatch.
+     * How long a transaction waits for a cancel to reach the work. {@code asFlow()} passes it on after a dispatch.
      * The wait needs a limit, because a job that is never cancelled may be waiting for a row of that transaction.
      */
-    private static final Duration CANCEL_IN_TRANSIT = Duration.ofSeconds(1);
+    static final Duration CANCEL_IN_TRANSIT = Duration.ofSeconds(1);
 
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 

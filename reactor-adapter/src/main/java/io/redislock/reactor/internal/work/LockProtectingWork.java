@@ -2,6 +2,8 @@ package io.redislock.reactor.internal.work;
 
 import io.redislock.LockLoss;
 import io.redislock.LockLostException;
+import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -41,8 +43,12 @@ public interface LockProtectingWork {
         return new LockLostException(key(), loss, isRevoked());
     }
 
-    /** Call this after the release, which may discover that the key had vanished or belonged to another owner. */
+    /** Reads the clock. The release may also discover that the key had vanished or belonged to another owner. */
     default @Nullable LockLostException errorIfLost() {
         return loss().map(this::createLossError).orElse(null);
+    }
+
+    static Optional<LockLostException> findFirstLoss(List<LockProtectingWork> locks) {
+        return locks.stream().map(LockProtectingWork::errorIfLost).filter(Objects::nonNull).findFirst();
     }
 }

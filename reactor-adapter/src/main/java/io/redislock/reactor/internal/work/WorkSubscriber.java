@@ -245,10 +245,12 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
         if (!trySettleOutcome(null, reason, null)) {
             return false;
         }
-        Subscription upstream = workSubscription;
-        if (upstream != null) {
-            runCountedAsRunningWork(upstream::cancel);
-        }
+        scope.cancelWork(() -> {
+            Subscription upstream = workSubscription;
+            if (upstream != null) {
+                runCountedAsRunningWork(upstream::cancel);
+            }
+        });
         scope.exitAndReleaseIfLast();
         return true;
     }

@@ -98,8 +98,7 @@ public final class WorkTracker {
     }
 
     private static Mono<Void> failIfLost(List<LockProtectingWork> locks) {
-        return locks.stream().map(LockProtectingWork::errorIfLost).filter(Objects::nonNull).findFirst()
-                .map(Mono::<Void>error).orElse(Mono.empty());
+        return LockProtectingWork.findFirstLoss(locks).map(Mono::<Void>error).orElse(Mono.empty());
     }
 
     /** Includes the entries that are added during the wait. */

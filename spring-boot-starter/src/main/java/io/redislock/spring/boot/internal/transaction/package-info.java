@@ -5,6 +5,7 @@
  * {@link LockInsideTransactionWarnings} warns of the opposite nesting, in which {@link FinishingWorkSynchronization}
  * still keeps the transaction atomic. {@link TransactionContextFork} keeps a cancelled nested call apart from its
  * caller, and {@link TransactionLoan} lets the consumer of a stream share its transaction all the same.
+ * {@link LeaseCheckBeforeCommit} prevents a commit after the lease has ended.
  *
  * <p>The <i>body</i> is the transactional method itself, without the begin, commit or rollback around it. A cancelled
  * or failed body has <i>stopped</i> once {@code subscribe()} on its publisher has returned, and its coroutines and

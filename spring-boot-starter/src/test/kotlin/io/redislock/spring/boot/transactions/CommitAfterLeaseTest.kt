@@ -1,0 +1,190 @@
+package io.redislock.spring.boot.transactions
+
+import io.r2dbc.spi.ConnectionFactories
+import io.redislock.LockLostException
+import io.redislock.LockOptions
+import io.redislock.internal.lease.LeaseClock
+import io.redislock.reactor.BlockingLocks
+import io.redislock.reactor.ReactiveRedisLocks
+import io.redislock.reactor.internal.store.LockStore
+import io.redislock.reactor.internal.time.TimeSource
+import io.redislock.reactor.locked
+import io.redislock.reactor.withLockAndAwait
+import io.redislock.spring.boot.support.FlushedLog
+import io.redislock.test.internal.InMemoryLockStore
+import io.redislock.testsupport.Await
+import java.time.Duration
+import java.util.UUID
+import java.util.concurrent.CompletableFuture
+import java.util.concurrent.atomic.AtomicLong
+import kotlinx.coroutines.NonCancellable
+import kotlinx.coroutines.awaitCancellation
+import kotlinx.coroutines.cancel
+import kotlinx.coroutines.launch
+import kotlinx.coroutines.runBlocking
+import kotlinx.coroutines.withContext
+import org.assertj.core.api.Assertions.assertThat
+import org.assertj.core.api.Assertions.assertThatThrownBy
+import org.junit.jupiter.api.Test
+import org.junit.jupiter.api.extension.ExtendWith
+import org.junit.jupiter.params.ParameterizedTest
+import org.junit.jupiter.params.provider.EnumSource
+import org.springframework.boot.test.system.CapturedOutput
+import org.springframework.boot.test.system.OutputCaptureExtension
+import org.springframework.r2dbc.core.DatabaseClient
+import reactor.core.publisher.Mono
+import reactor.core.publisher.Sinks
+import reactor.core.scheduler.Scheduler
+
+/** The quick form of [PausedHolderTest]: the wall clock jumps past the lease, which makes no timer fire. */
+@ExtendWith(OutputCaptureExtension::class)
+internal class CommitAfterLeaseTest {
+    private val connections = ConnectionFactories.get("r2dbc:h2:mem:///${UUID.randomUUID()};DB_CLOSE_DELAY=-1")
+    private val database = DatabaseClient.create(connections)
+    private val clock = JumpingClock()
+
+    @ParameterizedTest
+    @EnumSource
+    fun onlyACleanUpCommits(form: BookingForm, log: CapturedOutput) = booking {
+        assertThat(form.outcomeOf(this).block(Await.PATIENCE)).isEqualTo(form.outcome)
+
+        if (form.audits) awaitAudit()
+        assertThat(seatsOf("stale")).isEmpty()
+        assertThat(FlushedLog.read(log)).doesNotContain("failed after it was cancelled", "onErrorDropped")
+    }
+
+    @Test
+    fun transactionThatBeginsWhileTheCancelIsOnItsWayDoesNotCommit() = booking {
+        val cancelling = Sinks.empty<Void>()
+        val ended = CompletableFuture<Unit>()
+        val work = pause.then(cancelling.asMono()).then(service.required(write)).doFinally { ended.complete(Unit) }
+            .doOnCancel { cancelling.tryEmitEmpty() }
+
+        // Reading the lock reveals the loss, as a timer would.
+        val call = locks.withLock(key) { lock -> work.and(Mono.fromCallable(lock::loss)) }
+
+        assertThatThrownBy { call.block(Await.PATIENCE) }.isInstanceOf(LockLostException::class.java)
+        assertThat(ended).succeedsWithin(Await.PATIENCE)
+        assertThat(seatsOf("stale")).isEmpty()
+    }
+
+    @Test
+    fun cleanUpCommitsAlthoughTheCancelHandlerWaitsForIt() = booking {
+        val work = Mono.deferContextual { context ->
+            pauseThenTransaction.doOnCancel { service.required(audit).contextWrite(context).toFuture().get() }
+        }
+
+        locks.withLock(key) { work }.onErrorComplete(LockLostException::class.java).block(Await.PATIENCE)
+
+        assertThat(seatsOf("audit")).containsExactly(key)
+    }
+
+    @Test
+    fun cleanUpOfACancelledCoroutineCommitsBeforeTheLossIsNoticed() = booking {
+        runBlocking {
+            launch {
+                locks.withLockAndAwait(key) {
+                    try {
+                        this@launch.cancel()
+                        awaitCancellation()
+                    } finally {
+                        clock.jump()
+                        withContext(NonCancellable) { service.requiredAndAwait(audit) }
+                    }
+                }
+            }
+        }
+
+        assertThat(seatsOf("audit")).containsExactly(key)
+    }
+
+    @Test
+    fun cleanUpOfAnInterruptedFunctionCommits() = booking {
+        assertThatThrownBy {
+            BlockingLocks.of(locks).locked(key) {
+                assertThatThrownBy { pauseThenTransaction.block(Await.PATIENCE) }
+                Thread.interrupted()
+                service.required(audit).block(Await.PATIENCE)
+            }
+        }.isInstanceOf(LockLostException::class.java)
+
+        assertThat(seatsOf("audit")).containsExactly(key)
+        assertThat(seatsOf("stale")).isEmpty()
+    }
+
+    @Test
+    fun cleanUpThatBeganUnderTheLeaseNeedsItToCommit() = booking {
+        val ended = CompletableFuture<Throwable>()
+        val cleanUp = service.required(pause.then(write)).onErrorComplete(ended::complete)
+        val started = CompletableFuture<Unit>()
+        val work = Mono.usingWhen(
+            Mono.just(key),
+            { Mono.never<Void>().doOnRequest { started.complete(Unit) } },
+            { cleanUp },
+        )
+        val call = locks.withLock(key) { work }.subscribe()
+        assertThat(started).succeedsWithin(Await.PATIENCE)
+
+        call.dispose()
+
+        assertThat(ended).succeedsWithin(Await.PATIENCE).isInstanceOf(LockLostException::class.java)
+        assertThat(seatsOf("stale")).isEmpty()
+    }
+
+    @Test
+    fun readOnlyTransactionDoesNotFail() = booking {
+        val read = Sinks.one<Any>()
+
+        locks.withLock(key) { service.readOnly(pause.thenReturn("read")).doOnNext(read::tryEmitValue) }
+            .onErrorComplete(LockLostException::class.java).block(Await.PATIENCE)
+
+        assertThat(read.asMono().block(Await.PATIENCE)).isEqualTo("read")
+    }
+
+    @Test
+    fun transactionCommitsAfterTheWorkHasReleasedOneKeyOfItsGroup() = booking {
+        locks.withLocks(listOf("first", "second")) { held ->
+            service.required(held.getValue("first").release().then(write))
+        }.block(Await.PATIENCE)
+
+        assertThat(seatsOf("stale")).containsExactly(key)
+    }
+
+    private fun seatsOf(writer: String) = Booking.seatsOf(database, writer).block(Await.PATIENCE)!!
+
+    private fun awaitAudit() = Await.until("the clean-up has committed") { seatsOf("audit").size == 1 }
+
+    private fun booking(test: Booking.() -> Unit) {
+        database.sql(Booking.CREATE_TABLE).then().block(Await.PATIENCE)
+        bookingApplication(connections).withBean(ReactiveRedisLocks::class.java, ::locksOnJumpingClock).run { context ->
+            val service = context.getBean(BookingService::class.java)
+            Booking(service, database, "seat", Mono.fromRunnable(clock::jump)).test()
+        }
+    }
+
+    private fun locksOnJumpingClock() = Class.forName("io.redislock.reactor.DefaultReactiveRedisLocks")
+        .getDeclaredConstructor(
+            LockStore::class.java,
+            LeaseClock::class.java,
+            Scheduler::class.java,
+            LockOptions::class.java,
+        )
+        .apply { isAccessible = true }
+        .newInstance(InMemoryLockStore(clock), clock, null, LockOptions.defaults()) as ReactiveRedisLocks
+
+    private class JumpingClock : TimeSource {
+        private val jumped = AtomicLong()
+
+        fun jump() {
+            jumped.addAndGet(Duration.ofMinutes(1).toMillis())
+        }
+
+        override fun wallMillis() = System.currentTimeMillis() + jumped.get()
+
+        override fun nanoTime() = System.nanoTime()
+
+        override fun timerScheduler(): Scheduler = TimeSource.SYSTEM.timerScheduler()
+
+        override fun applicationCodeExecutor() = TimeSource.SYSTEM.applicationCodeExecutor()
+    }
+}
