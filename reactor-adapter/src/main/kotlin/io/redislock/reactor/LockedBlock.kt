@@ -158,9 +158,9 @@ private suspend fun <T> whileHeld(
         try {
             coroutineScope {
                 val work = coroutineContext.job
-                fun end(failure: Throwable) {
+                fun end(failure: Throwable) = scope.cancelWork {
                     if (work.isActive) { // else the block is ending already, and the caller gets its own failure
-                        scope.cancelWork { watch.completeExceptionally(failure) }
+                        watch.completeExceptionally(failure)
                     }
                 }
                 watching.add(lock.lost().subscribe({ end(LockLostException(lock.key(), it, lock.isRevoked)) }, ::end))

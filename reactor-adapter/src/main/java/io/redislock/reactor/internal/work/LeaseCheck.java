@@ -18,11 +18,11 @@ import reactor.core.publisher.Mono;
  * work counts, because finishing work does not stop when the work around it is cancelled. The announcement of the loss
  * would be the wrong test, since the work goes on until the cancel.
  *
- * <p><b>Waiting for the cancel.</b> A cancel runs the application's handlers on its way, so the work can begin a
- * transaction that looks like a clean-up. Such a transaction commits only after the cancel has returned, and is rolled
- * back if the cancel has reached it. A failed check waits for the cancel too. The work thus ends as after any other
- * loss, and its error handlers do not run in place of its clean-up. Both waits are limited, because a handler may block
- * on its transaction, and a cancel does not reach every transaction.
+ * <p><b>Waiting for the cancel.</b> A cancel runs the application's handlers on its way. Meanwhile, the work can begin
+ * a transaction on another thread, which looks like a clean-up. It commits only after the cancel has returned, and is
+ * rolled back if the cancel has reached it. A failed check waits for the cancel too. The work thus ends as after any
+ * other loss, and its error handlers do not run in place of its clean-up. Both waits are limited, because a handler may
+ * block on its transaction, and a cancel does not reach every transaction.
  */
 public final class LeaseCheck {
 
@@ -42,7 +42,7 @@ public final class LeaseCheck {
             } else if (lock != null) {
                 requiredLocks.add(lock);
             }
-            if (scope.isCancelled()) {
+            if (scope.wasCancelledByOtherThread()) {
                 earlierCancels.add(scope.cancelReturned().asMono());
             }
             cleanUp |= scope.wasStartedByCleanUp();

@@ -12,7 +12,7 @@ record OperatorBookings(ReactiveRedisLocks locks, TransactionalOperator transact
     // snippet: operator
     Mono<Void> runInTransaction(String key, Mono<Void> writes) {
         return locks.withLock(key, locks.defaults().finishOnCancel(),
-                lock -> transactions.transactional(writes.then(failIfLost(lock))));
+                lock -> transactions.transactional(writes.then(failIfLost(lock))).cache());
     }
 
     static Mono<Void> failIfLost(RedisLock lock) {

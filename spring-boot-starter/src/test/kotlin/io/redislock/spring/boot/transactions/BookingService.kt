@@ -4,9 +4,11 @@ import io.redislock.LockLostException
 import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.reactor.withLockAndAwait
 import io.redislock.spring.boot.Locked
+import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.flow
 import kotlinx.coroutines.reactor.awaitSingleOrNull
+import kotlinx.coroutines.withContext
 import org.springframework.transaction.annotation.Propagation
 import org.springframework.transaction.annotation.Transactional
 import org.springframework.transaction.reactive.TransactionalOperator
@@ -86,9 +88,11 @@ internal class AwaitedBookings(private val locks: ReactiveRedisLocks, private va
     // snippet: execute-and-await
     suspend fun runInTransaction(key: String, writes: suspend () -> Unit) =
         locks.withLockAndAwait(key, locks.defaults().finishOnCancel()) { lock ->
-            transactions.executeAndAwait {
-                writes()
-                lock.loss().ifPresent { throw LockLostException(lock.key(), it) }
+            withContext(NonCancellable) {
+                transactions.executeAndAwait {
+                    writes()
+                    lock.loss().ifPresent { throw LockLostException(lock.key(), it) }
+                }
             }
         }
     // end

@@ -17,10 +17,12 @@ import java.time.Duration
 import java.util.UUID
 import java.util.concurrent.CompletableFuture
 import java.util.concurrent.atomic.AtomicLong
+import kotlin.concurrent.thread
 import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.awaitCancellation
 import kotlinx.coroutines.cancel
 import kotlinx.coroutines.launch
+import kotlinx.coroutines.reactor.awaitSingleOrNull
 import kotlinx.coroutines.runBlocking
 import kotlinx.coroutines.withContext
 import org.assertj.core.api.Assertions.assertThat
@@ -35,6 +37,7 @@ import org.springframework.r2dbc.core.DatabaseClient
 import reactor.core.publisher.Mono
 import reactor.core.publisher.Sinks
 import reactor.core.scheduler.Scheduler
+import reactor.core.scheduler.Schedulers
 
 /** The quick form of [PausedHolderTest]: the wall clock jumps past the lease, which makes no timer fire. */
 @ExtendWith(OutputCaptureExtension::class)
@@ -58,7 +61,7 @@ internal class CommitAfterLeaseTest {
         val cancelling = Sinks.empty<Void>()
         val ended = CompletableFuture<Unit>()
         val work = pause.then(cancelling.asMono()).then(service.required(write)).doFinally { ended.complete(Unit) }
-            .doOnCancel { cancelling.tryEmitEmpty() }
+            .doOnCancel { thread { cancelling.tryEmitEmpty() }.join() } // On H2, that thread gets as far as it can.
 
         // Reading the lock reveals the loss, as a timer would.
         val call = locks.withLock(key) { lock -> work.and(Mono.fromCallable(lock::loss)) }
@@ -69,9 +72,48 @@ internal class CommitAfterLeaseTest {
     }
 
     @Test
-    fun cleanUpCommitsAlthoughTheCancelHandlerWaitsForIt() = booking {
+    fun cleanUpInACancelHandlerDoesNotWaitForThatHandler() = booking {
+        val committedAtOnce = CompletableFuture<Boolean>()
         val work = Mono.deferContextual { context ->
-            pauseThenTransaction.doOnCancel { service.required(audit).contextWrite(context).toFuture().get() }
+            pauseThenTransaction.doOnCancel {
+                committedAtOnce.complete(service.required(audit).contextWrite(context).toFuture().isDone)
+            }
+        }
+
+        locks.withLock(key) { work }.onErrorComplete(LockLostException::class.java).block(Await.PATIENCE)
+
+        assertThat(committedAtOnce).isCompletedWithValue(true)
+        assertThat(seatsOf("audit")).containsExactly(key)
+    }
+
+    @Test
+    fun cleanUpOfAFailingCoroutineCommitsAfterTheLoss() = booking {
+        assertThatThrownBy {
+            runBlocking {
+                locks.withLockAndAwait(key) { lock ->
+                    launch { error("failed") }
+                    try {
+                        awaitCancellation()
+                    } finally {
+                        clock.jump()
+                        withContext(NonCancellable) {
+                            // This transaction began before the loss was announced, and its failure waits for that.
+                            service.required(Mono.fromCallable(lock::loss)).onErrorComplete().awaitSingleOrNull()
+                            service.requiredAndAwait(audit)
+                        }
+                    }
+                }
+            }
+        }.hasMessage("failed")
+
+        assertThat(seatsOf("audit")).containsExactly(key)
+    }
+
+    @Test
+    fun cleanUpOnAnotherThreadCommitsAlthoughTheCancelHandlerWaitsForIt() = booking {
+        val cleanUp = service.required(audit).subscribeOn(Schedulers.boundedElastic())
+        val work = Mono.deferContextual { context ->
+            pauseThenTransaction.doOnCancel { cleanUp.contextWrite(context).toFuture().get() }
         }
 
         locks.withLock(key) { work }.onErrorComplete(LockLostException::class.java).block(Await.PATIENCE)
