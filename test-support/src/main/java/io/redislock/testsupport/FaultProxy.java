@@ -15,6 +15,7 @@ import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
@@ -165,6 +166,21 @@ public final class FaultProxy implements AutoCloseable {
      */
     public void silence() {
         onEach(Relay::silence);
+    }
+
+    /**
+     * As {@link #silence}, for new connections, as a load balancer with a dead target would. The Sentinels and replicas
+     * of a {@link RedisNode} are spared.
+     *
+     * @param chosen is asked once for each new connection, on any of the proxy's threads
+     */
+    public void silenceNew(BooleanSupplier chosen) {
+        faults.silencing(chosen);
+    }
+
+    /** How many of the clients that {@link #silenceNew} has chosen are still connected. */
+    public int silencedConnections() {
+        return (int) relays.stream().filter(relay -> relay.isOpen() && relay.wasSilentFromStart()).count();
     }
 
     /** As {@link #blackhole}, only for clients that connect from this address. */

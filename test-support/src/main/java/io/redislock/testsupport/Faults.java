@@ -4,12 +4,14 @@ import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** The switches of a {@link FaultProxy}. Test threads set them, the event loops of its connections read them. */
 final class Faults {
 
     private volatile boolean refusing;
+    private volatile BooleanSupplier silencing = () -> false;
     private volatile boolean blackhole;
     private final Set<String> blackholeFrom = ConcurrentHashMap.newKeySet();
     private volatile Duration requestDelay = Duration.ZERO;
@@ -23,6 +25,14 @@ final class Faults {
 
     void refusing(boolean refuse) {
         refusing = refuse;
+    }
+
+    boolean silencesNextConnection() {
+        return silencing.getAsBoolean();
+    }
+
+    void silencing(BooleanSupplier chosen) {
+        silencing = chosen;
     }
 
     boolean blackhole(String client) {
@@ -103,6 +113,7 @@ final class Faults {
 
     void reset() {
         refusing = false;
+        silencing = () -> false;
         blackhole = false;
         blackholeFrom.clear();
         requestDelay = Duration.ZERO;

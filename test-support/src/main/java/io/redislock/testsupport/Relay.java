@@ -32,6 +32,7 @@ final class Relay {
     private final ErrorReplies errors = new ErrorReplies();
     /** Whether the client is a Sentinel or a replica, which come from addresses of their own. */
     private final boolean fromServer;
+    private final boolean silentFromStart;
 
     private @Nullable Channel upstream;
     private boolean upstreamGone;
@@ -52,6 +53,10 @@ final class Relay {
         this.fromServer = !address.equals(FaultProxy.HOST);
         this.requests = new Lane(loop, () -> faults.blackhole(address), faults::requestDelay);
         this.replies = new Lane(loop, () -> faults.blackhole(address), faults::replyDelay);
+        this.silentFromStart = !fromServer && faults.silencesNextConnection();
+        if (silentFromStart) {
+            silence();
+        }
     }
 
     /** Begins to relay. Called on the event loop of the client connection. */
@@ -71,6 +76,10 @@ final class Relay {
     /** Whether the client is still connected. May be asked from any thread. */
     boolean isOpen() {
         return client.isActive();
+    }
+
+    boolean wasSilentFromStart() {
+        return silentFromStart;
     }
 
     private void onRequest(ByteBuf bytes) {

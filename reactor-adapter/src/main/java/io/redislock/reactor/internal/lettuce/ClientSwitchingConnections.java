@@ -22,6 +22,7 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Timed;
 import reactor.util.retry.Retry;
 
 /**
@@ -103,7 +104,7 @@ final class ClientSwitchingConnections implements Connections {
         Mono<StatefulRedisConnection<String, String>> none =
                 TimeSource.SYSTEM.delay(GRACE_PERIOD).mapNotNull(tick -> lastFailure).flatMap(Mono::error);
         this.placeholder = new SingleServerConnections(new PrimaryConnection(none, first.derivedClient.getOptions()),
-                none, none, "");
+                none.timed(), none, "");
         this.sourcePolling = TimeSource.SYSTEM.delay(GRACE_PERIOD).then(sourceClient).onErrorComplete().repeat()
                 .subscribe(origin -> {
             CurrentClientRoute current = route;
@@ -223,7 +224,7 @@ final class ClientSwitchingConnections implements Connections {
     }
 
     @Override
-    public Mono<StatefulRedisConnection<String, String>> openBeside(PrimaryConnection server) {
+    public Mono<Timed<StatefulRedisConnection<String, String>>> openBeside(PrimaryConnection server) {
         return currentConnections().openBeside(server);
     }
 

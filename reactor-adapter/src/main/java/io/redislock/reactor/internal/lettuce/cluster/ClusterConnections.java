@@ -8,6 +8,7 @@ import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
 import io.redislock.reactor.internal.lettuce.command.SameSlotNames;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
+import io.redislock.reactor.internal.lettuce.connection.OverlappingAttempts;
 import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
 import io.redislock.reactor.internal.lettuce.connection.RedisEndpointConnector;
 import io.redislock.reactor.internal.lettuce.pubsub.PubSubFallbackWaiterNotifier;
@@ -29,6 +30,7 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Timed;
 
 /**
  * A connection to each master of a Cluster that has locks. The masters themselves say where a slot is:
@@ -101,8 +103,12 @@ public final class ClusterConnections implements Connections {
     }
 
     @Override
-    public Mono<StatefulRedisConnection<String, String>> openBeside(PrimaryConnection server) {
-        return connecting.apply(nodes.endpointAt(addressOf(server)).forWait());
+    public Mono<Timed<StatefulRedisConnection<String, String>>> openBeside(PrimaryConnection server) {
+        return connectFurther(nodes.endpointAt(addressOf(server)).forWait());
+    }
+
+    private Mono<Timed<StatefulRedisConnection<String, String>>> connectFurther(RedisEndpointConnector endpoint) {
+        return OverlappingAttempts.connect(connecting.apply(endpoint), connecting.apply(endpoint.withUsualTimeout()));
     }
 
     @Override
@@ -147,7 +153,7 @@ public final class ClusterConnections implements Connections {
         // A node without slots has nothing to report, and as a replica it would fail the probe for writes.
         Mono<StatefulRedisConnection<String, String>> subscribing = TimeSource.SYSTEM.delay(SLOTS_CHECK).repeat()
                 .startWith(0L).filter(tick -> slots.masterAddresses().contains(address)).next()
-                .flatMap(tick -> connecting.apply(nodes.endpointAt(address).forPubSub()));
+                .flatMap(tick -> connectFurther(nodes.endpointAt(address).forPubSub())).map(Timed::get);
         PubSubFallbackWaiterNotifier fallback =
                 new PubSubFallbackWaiterNotifier(subscribing, true, unusedKey, to, keys);
         connections.values().forEach(other -> Optional.ofNullable(other.pubSub()).ifPresent(fallback::publishLike));

@@ -15,10 +15,12 @@ import reactor.core.publisher.Mono;
  * <li>Attempts that start meanwhile get the usual, shorter one, so that a frozen server does not delay a failover.
  * </ul>
  *
- * <p>Only attempts at the main connection compete in this way. A further connection delays no failover, so it always
- * gets the extended timeout.
+ * <p>Only attempts at the main connection compete for the extended timeout. The first attempt at a further connection
+ * always gets it, because a distant server could otherwise not be reached while the main connection is being replaced.
  */
 final class AdaptiveConnectTimeout {
+
+    enum Choice { EXTENDED_IF_FREE, EXTENDED, USUAL }
 
     private static final Duration MIN_TIMEOUT = Duration.ofSeconds(2);
     private static final int EXTENSION_FACTOR = 4;
@@ -40,6 +42,14 @@ final class AdaptiveConnectTimeout {
     }
 
     /** The attempt must itself enforce the timeout that it is given. */
+    <T> Mono<T> runAttempt(Choice choice, Function<Duration, Mono<T>> attempt) {
+        return switch (choice) {
+            case EXTENDED_IF_FREE -> runAttemptWithChosenTimeout(attempt);
+            case EXTENDED -> runAttemptWithExtendedTimeout(attempt);
+            case USUAL -> Mono.defer(() -> attempt.apply(usualTimeout));
+        };
+    }
+
     <T> Mono<T> runAttemptWithChosenTimeout(Function<Duration, Mono<T>> attempt) {
         return Mono.defer(() -> {
             if (!extendedInUse.compareAndSet(false, true)) {
@@ -50,7 +60,7 @@ final class AdaptiveConnectTimeout {
         });
     }
 
-    <T> Mono<T> runAttemptWithExtendedTimeout(Function<Duration, Mono<T>> attempt) {
+    private <T> Mono<T> runAttemptWithExtendedTimeout(Function<Duration, Mono<T>> attempt) {
         return Mono.defer(() -> {
             Duration limit = extendedTimeout;
             return attempt.apply(limit)

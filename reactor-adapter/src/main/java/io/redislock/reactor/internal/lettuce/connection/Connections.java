@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.lettuce.connection;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Timed;
 
 /** The connections to the servers that keep the keys: one to a primary, or one to each master of a Cluster. */
 public interface Connections extends StoreCall.Router {
@@ -17,8 +18,11 @@ public interface Connections extends StoreCall.Router {
         return false;
     }
 
-    /** Opens a further connection for the caller to close, normally to this server. A cancelled one is closed. */
-    Mono<StatefulRedisConnection<String, String>> openBeside(PrimaryConnection server);
+    /**
+     * Opens a further connection for the caller to close, normally to this server, and measures its handshake. A
+     * cancelled one is closed.
+     */
+    Mono<Timed<StatefulRedisConnection<String, String>>> openBeside(PrimaryConnection server);
 
     /** Lets the servers report changes of keys. To be called once, before the first command. */
     void watch(KeyWatcher watcher);

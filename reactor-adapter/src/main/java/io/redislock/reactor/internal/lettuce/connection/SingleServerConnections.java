@@ -4,6 +4,7 @@ import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.lettuce.pubsub.PubSubFallbackWaiterNotifier;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Timed;
 
 /**
  * The connections for a deployment in which one primary has all keys.
@@ -11,7 +12,7 @@ import reactor.core.publisher.Mono;
  * @param unusedKey names the channels on which Pub/Sub is tested. The ACL must allow the key, but it is never set.
  */
 public record SingleServerConnections(PrimaryConnection server,
-        Mono<StatefulRedisConnection<String, String>> extraConnection,
+        Mono<Timed<StatefulRedisConnection<String, String>>> extraConnection,
         Mono<StatefulRedisConnection<String, String>> pubSubConnection, String unusedKey) implements Connections {
 
     @Override
@@ -20,7 +21,7 @@ public record SingleServerConnections(PrimaryConnection server,
     }
 
     @Override
-    public Mono<StatefulRedisConnection<String, String>> openBeside(PrimaryConnection same) {
+    public Mono<Timed<StatefulRedisConnection<String, String>>> openBeside(PrimaryConnection same) {
         return extraConnection;
     }
 

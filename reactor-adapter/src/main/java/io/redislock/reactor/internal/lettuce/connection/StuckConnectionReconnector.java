@@ -5,7 +5,6 @@ import io.redislock.reactor.internal.store.OutageReporter;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
@@ -14,12 +13,10 @@ import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 
 /**
- * Keeps trying to open a new connection to Redis, at random intervals, while the existing one is stuck. A connection is
+ * Makes {@link OverlappingAttempts} at a new connection to Redis while the existing one is stuck. A connection is
  * stuck if it is waiting for replies, and either its server is silent or its event loop is blocked. The same attempts
- * are made when there is no open connection, or when the server rejects writes.
- *
- * <p>An attempt to connect may hang, and so may Lettuce's own reconnect. The next attempt therefore starts without
- * waiting for either to end. The pauses grow when the process is short of CPU, or attempts would pile up.
+ * are made when there is no open connection, or when the server rejects writes. They do not wait for Lettuce's own
+ * reconnect, which may hang.
  */
 final class StuckConnectionReconnector {
 
@@ -31,11 +28,6 @@ final class StuckConnectionReconnector {
      * next reply stops the reconnecting.
      */
     private static final Duration MAX_SILENCE = Duration.ofMillis(500);
-    private static final Duration MIN_ATTEMPT_INTERVAL = Duration.ofMillis(250);
-    /** The interval is random, so that the processes that a failover has cut off do not all reconnect at once. */
-    private static final Duration MAX_ATTEMPT_INTERVAL = Duration.ofSeconds(1);
-    /** Attempts to connect overlap while the server is silent, especially under an extended timeout. */
-    private static final int MAX_CONCURRENT_ATTEMPTS = 5;
 
     private static final AsyncLogger LOG =
             AsyncLogger.of("io.redislock.reactor.internal.lettuce.connection.ConnectionMonitor");
@@ -114,17 +106,8 @@ final class StuckConnectionReconnector {
         Disposable.Swap attempts = Disposables.swap();
         // The first attempt needs to see this field, and may begin on the timer before subscribe() returns.
         reconnectTask = attempts;
-        attempts.update(time.delayInShortSteps(firstPause)
-                .concatWith(Mono.defer(() -> time.delayInShortSteps(randomAttemptInterval())).repeat())
-                .onBackpressureDrop()
-                .flatMap(tick -> connectAttempt.doOnError(this::recordConnectFailure).onErrorComplete().then(),
-                        MAX_CONCURRENT_ATTEMPTS)
-                .subscribe());
-    }
-
-    private static Duration randomAttemptInterval() {
-        return Duration.ofMillis(
-                ThreadLocalRandom.current().nextLong(MIN_ATTEMPT_INTERVAL.toMillis(), MAX_ATTEMPT_INTERVAL.toMillis()));
+        attempts.update(OverlappingAttempts.repeat(connectAttempt.doOnError(this::recordConnectFailure), firstPause,
+                time));
     }
 
     private synchronized void recordConnectFailure(Throwable cause) {

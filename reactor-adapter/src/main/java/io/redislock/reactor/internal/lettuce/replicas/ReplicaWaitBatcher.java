@@ -223,10 +223,14 @@ final class ReplicaWaitBatcher {
     }
 
     private synchronized Mono<WaitCommandConnection> getOrOpenConnection() {
-        return connection != null && connection.isOpen() ? Mono.just(connection)
-                : connections.openBeside(session.server()).doFirst(session.server().outbox()::checkOtherLoops).timed()
-                        .map(opened ->
-                                adoptConnection(new WaitCommandConnection(opened.get(), replicas, opened.elapsed())));
+        if (connection != null && connection.isOpen()) {
+            return Mono.just(connection);
+        }
+        Mono<WaitCommandConnection> adopted = connections.openBeside(session.server())
+                .doFirst(session.server().outbox()::checkOtherLoops)
+                .map(opened -> adoptConnection(new WaitCommandConnection(opened.get(), replicas, opened.elapsed())));
+        // The end of the session stops the attempts. It also closes a connection that this race drops.
+        return Mono.firstWithSignal(session.whenEnded().then(Mono.empty()), adopted);
     }
 
     private WaitCommandConnection adoptConnection(WaitCommandConnection opened) {

@@ -14,6 +14,6 @@ public final class TestConnections {
             Mono<StatefulRedisConnection<String, String>> another) {
         PrimaryConnection server = new PrimaryConnection(another, connection.getOptions());
         server.replace(connection);
-        return new SingleServerConnections(server, another, Mono.never(), "");
+        return new SingleServerConnections(server, another.timed(), Mono.never(), "");
     }
 }
