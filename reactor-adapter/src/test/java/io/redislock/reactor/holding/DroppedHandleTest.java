@@ -96,6 +96,22 @@ class DroppedHandleTest {
         awaitReleasedAsDropped();
     }
 
+    /** The lease keeps the context of its call, which therefore must not lead to the caller's subscriber. */
+    @Test
+    void handleThatOnlyItsSubscriberKeepsIsReleasedAndLogged() {
+        locks.acquire("key", RENEWED).concatWith(Mono.never()).collectList().subscribe();
+
+        awaitReleasedAsDropped();
+    }
+
+    @Test
+    void handleThatOnlyTheSubscriberOfEndedWorkKeepsIsReleasedAndLogged() {
+        locks.withLock("outer", RENEWED, outer -> locks.acquire("key", RENEWED)).concatWith(Mono.never()).collectList()
+                .subscribe();
+
+        awaitReleasedAsDropped(2);
+    }
+
     @Test
     void handleThatIsKeptIsNotDropped() {
         RedisLock lock = locks.acquire("key", RENEWED).block();
@@ -175,12 +191,16 @@ class DroppedHandleTest {
     }
 
     private void awaitReleasedAsDropped() {
+        awaitReleasedAsDropped(1);
+    }
+
+    private void awaitReleasedAsDropped(int releasesOfAllKeys) {
         Await.until("the dropped lock is released", () -> {
             System.gc();
             virtual.pass(PERIOD);
             return virtual.store.value("key").isEmpty();
         });
-        assertThat(virtual.store.releases()).isEqualTo(1);
+        assertThat(virtual.store.releases()).isEqualTo(releasesOfAllKeys);
         assertThat(events.names()).endsWith("released").noneMatch(name -> name.startsWith("lost"));
         assertThat(log.naming("key")).singleElement().asString().contains("WARN").contains("dropped without a release");
     }

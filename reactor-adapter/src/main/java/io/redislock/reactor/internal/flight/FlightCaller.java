@@ -6,6 +6,7 @@ import io.redislock.reactor.internal.overload.AdmissionControl;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.CallerLookup;
 import java.time.Duration;
 import java.util.function.Consumer;
 import reactor.core.Disposable;
@@ -88,6 +89,6 @@ final class FlightCaller<T> {
      */
     void finishWith(Mono<T> outcome) {
         waitResources.dispose();
-        flightRegistry.signals.deliverOnOtherThread(() -> sink.success(outcome));
+        flightRegistry.signals.deliverOnOtherThread(() -> CallerLookup.find(sink), () -> sink.success(outcome));
     }
 }

@@ -1,8 +1,10 @@
 package io.redislock.reactor.internal.operator;
 
 import java.util.concurrent.Executor;
+import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
+import reactor.core.Scannable;
 import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 
@@ -26,7 +28,7 @@ public final class MonoLosslessPublishOn<T> extends Mono<T> {
         source.subscribe(new LosslessPublishOnSubscriber<>(actual, executor));
     }
 
-    private static final class LosslessPublishOnSubscriber<T> implements CoreSubscriber<T> {
+    private static final class LosslessPublishOnSubscriber<T> implements CoreSubscriber<T>, Scannable {
 
         private final CoreSubscriber<? super T> actual;
         private final Executor executor;
@@ -66,6 +68,12 @@ public final class MonoLosslessPublishOn<T> extends Mono<T> {
         @Override
         public Context currentContext() {
             return actual.currentContext();
+        }
+
+        @Override
+        @SuppressWarnings("rawtypes")
+        public @Nullable Object scanUnsafe(Attr key) {
+            return key == Attr.ACTUAL ? actual : null;
         }
     }
 }

@@ -10,6 +10,7 @@ import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
+import reactor.core.Scannable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
@@ -33,7 +34,7 @@ import reactor.util.context.Context;
  * <p>The monitor also orders the start of the work and a cancel, which could otherwise release the outer locks, or end
  * a transaction, before the scope has made them wait for finishing work. The application's code never runs under it.
  */
-final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
+final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Scannable {
 
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
 
@@ -80,6 +81,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
         this.singleValued = singleValued;
         this.finishOnCancel = finishOnCancel;
         this.scope = new WorkScope(actual.currentContext());
+        scope.setSubscriber(actual);
     }
 
     void start(Mono<L> acquisition, Function<L, LockProtectingWork> guardFactory) {
@@ -164,6 +166,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
                 return;
             }
             cancelled = true;
+            scope.setSubscriber(null);
             held = lock;
             waiting = acquisitionSubscription;
         }
@@ -227,6 +230,12 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
         return actual.currentContext();
     }
 
+    @Override
+    @SuppressWarnings("rawtypes")
+    public @Nullable Object scanUnsafe(Attr key) {
+        return key == Attr.ACTUAL ? actual : null;
+    }
+
     private synchronized boolean trySettleOutcome(@Nullable T result, @Nullable Throwable failure,
             @Nullable Thread completing) {
         if (outcomeSettled) {
@@ -281,6 +290,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription {
                 return;
             }
             signalled = true;
+            scope.setSubscriber(null);
         }
         Throwable failure = error == null ? lockFailure : error;
         if (cancelled || failure != null) {

@@ -5,7 +5,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.reactor.blockhound.BlockHoundSetup;
 import io.redislock.testsupport.Await;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -18,22 +20,24 @@ class LibraryThreadsTest {
     private final LibraryThreads threads = new LibraryThreads(Duration.ofHours(1));
     private final Disposable retained = threads.retainThreads();
     private final CompletableFuture<Void> gate = new CompletableFuture<>();
+    private final CompletableFuture<Void> coreGate = new CompletableFuture<>();
     private Thread idle;
 
     @BeforeEach
     void addAThreadAndStopTheChecks() {
         CompletableFuture<Void> coreIsStuck = new CompletableFuture<>();
-        threads.runOnOtherThread(() -> waitAtGate(coreIsStuck));
+        threads.runOnOtherThread(() -> waitAt(coreGate, coreIsStuck));
         coreIsStuck.join();
         idle = CompletableFuture.supplyAsync(Thread::currentThread, threads::runOnOtherThread).join();
         CompletableFuture<Void> timerIsStuck = new CompletableFuture<>();
-        threads.timer.schedule(() -> waitAtGate(timerIsStuck));
+        threads.timer.schedule(() -> waitAt(gate, timerIsStuck));
         timerIsStuck.join();
         Await.until("the thread is idle", () -> idle.getState() == Thread.State.TIMED_WAITING);
     }
 
     @AfterEach
     void endTheThreads() {
+        coreGate.complete(null);
         gate.complete(null);
         retained.dispose();
     }
@@ -51,6 +55,38 @@ class LibraryThreadsTest {
 
         assertThat(threadOfASignalOnABusyLoop().thenApply(Thread::getName)).succeedsWithin(Await.PATIENCE)
                 .isEqualTo("loop");
+    }
+
+    /** A turn alone would make each handoff of a shared key wait for an item to end. */
+    @Test
+    void aSignalDoesNotEvenWaitForATurnBesideABatch() {
+        Caller job = new Caller(new Object());
+        for (int item = 0; item < 128 * Runtime.getRuntime().availableProcessors(); item++) {
+            threads.runOnOtherThread(() -> job, () -> { });
+        }
+
+        assertThat(threadOfASignalOnABusyLoop().thenApply(Thread::getName)).succeedsWithin(Await.PATIENCE)
+                .isEqualTo("loop");
+    }
+
+    @Test
+    void aResultDoesNotOvertakeAListenerThatHasMoved() {
+        List<String> order = new CopyOnWriteArrayList<>();
+        Caller request = new Caller(new Object());
+
+        CompletableFuture.runAsync(() -> {
+            AtomicLong nanos = new AtomicLong();
+            EventLoopBudget.getOrCreateForEventLoop(laterReset -> { }, nanos::get)
+                    .tryRun("slow", () -> nanos.addAndGet(51_000_000));
+            for (int listener = 0; listener < 10; listener++) {
+                threads.runHereOrOffload("key", () -> order.add("listener"), threads::runOnOtherThread);
+            }
+            threads.deliver("key", () -> order.add("result"), moved -> threads.runOnOtherThread(() -> request, moved));
+        }, task -> new Thread(task, "loop").start()).join();
+        coreGate.complete(null);
+
+        Await.until("all have run", () -> order.size() == 11);
+        assertThat(order).last().isEqualTo("result");
     }
 
     @Test
@@ -73,8 +109,8 @@ class LibraryThreadsTest {
         return thread;
     }
 
-    private void waitAtGate(CompletableFuture<Void> arrived) {
+    private void waitAt(CompletableFuture<Void> closed, CompletableFuture<Void> arrived) {
         arrived.complete(null);
-        BlockHoundSetup.blockOnPurpose(() -> gate.thenApply(open -> true).join());
+        BlockHoundSetup.blockOnPurpose(() -> closed.thenApply(open -> true).join());
     }
 }

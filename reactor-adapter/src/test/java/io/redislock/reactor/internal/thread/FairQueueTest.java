@@ -1,0 +1,158 @@
+package io.redislock.reactor.internal.thread;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.redislock.testsupport.Await;
+import java.lang.ref.Reference;
+import java.lang.ref.WeakReference;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Random;
+import java.util.stream.Collectors;
+import java.util.stream.IntStream;
+import java.util.stream.LongStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+
+class FairQueueTest {
+
+    private static final long GAP_NANOS = 1_000_000;
+
+    /** @param ahead how many tasks were queued when this one arrived */
+    private record Task(Caller caller, int number, int ahead, int turnsAtArrival) {
+    }
+
+    private long nanos;
+    private final FairQueue<Task> queue = new FairQueue<>(() -> nanos);
+    private final List<Task> served = new ArrayList<>();
+    private int added;
+
+    static LongStream seeds() {
+        return LongStream.range(0, 30);
+    }
+
+    @ParameterizedTest
+    @MethodSource("seeds")
+    void eachTaskIsServedOnceAndInItsCallersOrder(long seed) {
+        runRandomly(seed);
+
+        assertThat(served.stream().map(Task::number).sorted()).isEqualTo(IntStream.range(0, added).boxed().toList());
+        assertThat(served.stream().collect(Collectors.groupingBy(Task::caller)).values()).allSatisfy(
+                tasks -> assertThat(tasks).isSortedAccordingTo(Comparator.comparingInt(Task::number)));
+    }
+
+    @ParameterizedTest
+    @MethodSource("seeds")
+    void noTaskWaitsForMoreThanTwiceItsTurnsInAFifoQueue(long seed) {
+        runRandomly(seed);
+
+        assertThat(IntStream.range(0, served.size())).allMatch(turn ->
+                turn + 1 - served.get(turn).turnsAtArrival <= 2 * (served.get(turn).ahead + 1));
+    }
+
+    @Test
+    void nothingIsRetainedOnceItIsEmpty() {
+        List<WeakReference<Object>> references = new ArrayList<>();
+        seeds().forEach(seed -> {
+            runRandomly(seed);
+            served.forEach(task -> references.add(new WeakReference<>(task.caller)));
+            served.clear();
+        });
+
+        Await.until("all callers and their tasks are collected", () -> {
+            System.gc();
+            return references.stream().allMatch(reference -> reference.refersTo(null));
+        });
+        assertThat(queue).hasAllNullFieldsOrPropertiesExcept("nanoClock");
+        Reference.reachabilityFence(queue);
+    }
+
+    @Test
+    void aRequestWaitsForAtMostTwoItemsOfAJob() {
+        Caller job = newCaller();
+        IntStream.range(0, 1000).forEach(item -> add(job));
+        serve();
+
+        assertThat(IntStream.range(0, 20).map(request -> turnsOfANewRequest())).allMatch(turns -> turns <= 3);
+    }
+
+    @Test
+    void callersOfOneBurstShareATurn() {
+        IntStream.range(0, 1000).forEach(item -> add(newCaller()));
+
+        assertThat(turnsOfANewRequest()).isEqualTo(2);
+    }
+
+    @Test
+    void aJobGetsHalfOfTheTurnsBesideManyRequests() {
+        Caller job = newCaller();
+        IntStream.range(0, 100).forEach(item -> add(job));
+        IntStream.range(0, 1000).forEach(request -> {
+            nanos += GAP_NANOS;
+            add(newCaller());
+        });
+
+        IntStream.range(0, 200).forEach(turn -> serve());
+
+        assertThat(served).filteredOn(task -> task.caller == job).hasSize(100);
+    }
+
+    @Test
+    void callersAreEqualOnlyIfTheyHaveTheSameIdentity() {
+        Object subscriber = new ArrayList<>();
+
+        assertThat(new Caller(subscriber)).isEqualTo(new Caller(subscriber))
+                .hasSameHashCodeAs(new Caller(subscriber)).isNotEqualTo(new Caller(new ArrayList<>()));
+    }
+
+    private int turnsOfANewRequest() {
+        nanos += GAP_NANOS;
+        Caller request = newCaller();
+        add(request);
+        int turns = 1;
+        while (serve().caller != request) {
+            turns++;
+        }
+        return turns;
+    }
+
+    /** Mixes the pages of a few jobs, bursts of separate callers, and single requests, and ends with an empty queue. */
+    private void runRandomly(long seed) {
+        Random random = new Random(seed);
+        List<Caller> jobs = Stream.generate(FairQueueTest::newCaller).limit(1 + random.nextInt(4)).toList();
+        int before = queue.size() + served.size() - added;
+        for (int step = 0; step < 300; step++) {
+            nanos += random.nextLong(GAP_NANOS);
+            Caller job = jobs.get(random.nextInt(jobs.size()));
+            int count = 1 + random.nextInt(random.nextBoolean() ? 3 : 30);
+            switch (random.nextInt(5)) {
+                case 0 -> IntStream.range(0, count).forEach(item -> add(job));
+                case 1 -> IntStream.range(0, count).forEach(item -> add(newCaller()));
+                case 2 -> add(newCaller());
+                default -> IntStream.range(0, Math.min(count, queue.size())).forEach(turn -> serve());
+            }
+            assertThat(queue.size() + served.size() - added).isEqualTo(before);
+        }
+        while (!queue.isEmpty()) {
+            serve();
+        }
+        assertThat(queue.poll()).isNull();
+    }
+
+    private static Caller newCaller() {
+        return new Caller(new Object());
+    }
+
+    private void add(Caller caller) {
+        queue.add(caller, new Task(caller, added++, queue.size(), served.size()));
+    }
+
+    private Task serve() {
+        Task next = queue.poll();
+        served.add(next);
+        return next;
+    }
+}
