@@ -40,7 +40,7 @@ public final class CallerLookup {
                 }
                 last = next;
             }
-        } catch (RuntimeException ofForeignSubscriber) {
+        } catch (Throwable ofForeignSubscriber) {
             // The chain ends here. The signal must be delivered all the same.
         }
         return new Caller(last);
