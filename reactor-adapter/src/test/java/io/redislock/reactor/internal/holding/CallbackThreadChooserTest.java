@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.holding;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.internal.protocol.LockKey;
+import io.redislock.reactor.internal.thread.Caller;
 import io.redislock.reactor.internal.thread.InlineOrOffloadExecutor;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.lang.reflect.Proxy;
@@ -35,7 +36,7 @@ class CallbackThreadChooserTest {
                 new Class<?>[] {TimeSource.class}, (proxy, method, arguments) -> loopWithoutBudget);
 
         new CallbackThreadChooser(time, null, null, null, null, null).reportThenDeliver(LockKey.of("", "key"),
-                Context.empty(), () -> events.add("report"), () -> events.add("result"));
+                Context.empty(), () -> Caller.NONE, () -> events.add("report"), () -> events.add("result"));
 
         assertThat(events).containsExactly("signal", "report", "result");
     }
