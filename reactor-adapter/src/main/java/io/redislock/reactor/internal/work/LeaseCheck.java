@@ -42,10 +42,10 @@ public final class LeaseCheck {
             } else if (lock != null) {
                 requiredLocks.add(lock);
             }
-            if (scope.wasCancelledByOtherThread()) {
-                earlierCancels.add(scope.cancelReturned().asMono());
+            if (scope.hasCancellation(WorkCancellation::wasBegunByOtherThread)) {
+                earlierCancels.add(scope.cancellation().whenReturned());
             }
-            cleanUp |= scope.wasStartedByCleanUp();
+            cleanUp |= scope.hasCancellation(cancel -> cancel.startedByCleanUp);
         }
         this.ignoresLoss = ignored;
         this.innermost = Objects.requireNonNullElse(WorkScope.innermostRunningScope(current), current);
@@ -60,7 +60,7 @@ public final class LeaseCheck {
     /** Reads the clock when it is called. The result fails with a {@link LockLostException} if a lease has ended. */
     public Mono<Void> failIfLost() {
         return LockProtectingWork.findFirstLoss(requiredLocks)
-                .map(loss -> limit(innermost.cancelReturned().asMono()).then(Mono.<Void>error(loss)))
+                .map(loss -> limit(innermost.cancellation().whenReturned()).then(Mono.<Void>error(loss)))
                 .orElse(Mono.empty());
     }
 
