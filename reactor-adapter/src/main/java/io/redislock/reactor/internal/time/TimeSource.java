@@ -87,7 +87,8 @@ public interface TimeSource extends LeaseClock {
     default Mono<Long> delayInShortSteps(Duration delay) {
         Duration step = Duration.ofMillis(20);
         long steps = delay.dividedBy(step);
-        return steps == 0 ? delay(delay) : delay(step).repeat(steps - 1).last();
+        Mono<Long> lastStep = delay(delay.minus(step.multipliedBy(Math.max(0, steps - 1))));
+        return steps <= 1 ? lastStep : delay(step).repeat(steps - 2).then(lastStep);
     }
 
     /** Like {@link #delay}, but emits on a thread that may run the application's code, instead of on the timer. */
