@@ -28,6 +28,10 @@ class JobPeriodTest {
         assertThat(log).containsOnlyOnce("Jobs.rate" + finding + "PT1M")
                 .containsOnlyOnce("Jobs.placeholder" + finding + "PT30S")
                 .containsOnlyOnce("Jobs.cron" + finding + "PT1H")
+                .containsOnlyOnce("Jobs.twoCrons" + finding + "PT9H")
+                .containsOnlyOnce("Jobs.twoZones" + finding + "PT9H")
+                .containsOnlyOnce("Jobs.busyWeekend" + finding + "PT10M")
+                .containsOnlyOnce("Jobs.yearsEnd" + finding + "PT9H")
                 .doesNotContain("Jobs.sound");
     }
 
@@ -48,6 +52,42 @@ class JobPeriodTest {
         @Scheduled(cron = "0 0 8,17,18 * * *")
         @Locked(value = "'job'", skipIfBusy = true, atLeast = "1h")
         Mono<Void> cron() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = "0 0 3 * * *")
+        @Scheduled(cron = "0 0 12 * * *")
+        @Locked(value = "'job'", skipIfBusy = true, atLeast = "12h")
+        Mono<Void> twoCrons() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = "0 0 3 * * *", zone = "UTC")
+        @Scheduled(cron = "0 0 3 * * *", zone = "Asia/Tokyo")
+        @Locked(value = "'job'", skipIfBusy = true, atLeast = "12h")
+        Mono<Void> twoZones() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = "0 0 * * * MON-FRI")
+        @Scheduled(cron = "0 */10 * * * SAT,SUN")
+        @Locked(value = "'job'", skipIfBusy = true, atLeast = "30m")
+        Mono<Void> busyWeekend() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = "0 0 3 * * *")
+        @Scheduled(cron = "0 0 12 31 12 *")
+        @Locked(value = "'job'", skipIfBusy = true, atLeast = "12h")
+        Mono<Void> yearsEnd() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = "0 0 3 * * MON-FRI")
+        @Scheduled(cron = "0 0 3 * * SAT,SUN")
+        @Scheduled(cron = "0 0 3 1 * *")
+        @Locked(value = "'job'", skipIfBusy = true, atLeast = "12h")
+        Mono<Void> soundWeek() {
             return Mono.empty();
         }
 

@@ -40,6 +40,7 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
     private final Set<Class<?>> convertedTypes = new HashSet<>();
     private final boolean hasSingletonListLiteral;
     private boolean collectionJoined;
+    private @Nullable Class<?> enumWithOtherText;
 
     /**
      * Creates a detector for one evaluation.
@@ -79,8 +80,25 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
             recordedValues.add(part);
             convertedTypes.add(part.getClass());
             collectionJoined |= isCollectionOrArray(part.getClass());
+            if (part instanceof Enum<?> constant && hasOtherTextThanName(constant)) {
+                enumWithOtherText = constant.getDeclaringClass();
+            }
         }
         return STANDARD_CONVERTER.convertValue(value, source, target);
+    }
+
+    private static boolean hasOtherTextThanName(Enum<?> constant) {
+        try {
+            return !constant.name().equals(constant.toString());
+        } catch (RuntimeException unusable) {
+            // The key does not need toString(), so its failure must not fail the call.
+            return false;
+        }
+    }
+
+    /** SpEL converts an enum to its name, whereas a concatenation in Java or Kotlin uses its {@code toString()}. */
+    Optional<Class<?>> findEnumWithOtherText() {
+        return Optional.ofNullable(enumWithOtherText);
     }
 
     /**

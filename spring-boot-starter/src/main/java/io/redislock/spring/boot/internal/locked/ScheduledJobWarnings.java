@@ -3,13 +3,17 @@ package io.redislock.spring.boot.internal.locked;
 import io.redislock.LockOptions;
 import java.lang.reflect.Method;
 import java.time.Duration;
-import java.time.LocalDateTime;
+import java.time.Instant;
+import java.time.OffsetDateTime;
+import java.time.ZoneId;
+import java.time.ZoneOffset;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 
+import org.jspecify.annotations.Nullable;
 import org.springframework.boot.convert.DurationStyle;
 import org.springframework.core.annotation.AnnotatedElementUtils;
 import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
@@ -17,12 +21,13 @@ import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.scheduling.annotation.Schedules;
 import org.springframework.scheduling.support.CronExpression;
+import org.springframework.util.StringUtils;
 
 /** Warns of lock options that make a {@link Scheduled} method run more or less often than intended. */
 final class ScheduledJobWarnings {
 
     /** The date is arbitrary, but fixed, so that the warning does not depend on when the application starts. */
-    private static final LocalDateTime CRON_SAMPLE_START = LocalDateTime.of(2024, 1, 1, 0, 0);
+    private static final Instant CRON_SAMPLE_START = Instant.parse("2024-01-01T00:00:00Z");
     private static final int CRON_SAMPLE_SIZE = 16;
 
     private ScheduledJobWarnings() {
@@ -80,11 +85,11 @@ final class ScheduledJobWarnings {
             Method method, LockOptions options, UnaryOperator<String> placeholders, LockedMethodWarnings warnings) {
         boolean holdAfterIsLonger = options.holdAfter().compareTo(options.holdAtLeast()) > 0;
         String attributeName = holdAfterIsLonger ? "holdAfter" : "atLeast";
-        findScheduledAnnotations(method)
-                .flatMap(schedule -> triggerIntervals(schedule, placeholders))
+        Duration hold = holdAfterIsLonger ? options.holdAfter() : options.holdAtLeast();
+        Stream.concat(findScheduledAnnotations(method).flatMap(schedule -> fixedRate(schedule, placeholders)),
+                        sampleCronIntervals(method, hold, placeholders))
                 .min(Comparator.naturalOrder())
-                .filter(period -> (holdAfterIsLonger ? options.holdAfter() : options.holdAtLeast())
-                        .compareTo(period) >= 0)
+                .filter(period -> hold.compareTo(period) >= 0)
                 .ifPresent(period -> warnings.warnOnce(
                         attributeName + " is not shorter than the period of @Scheduled, " + period
                                 + ", so runs are skipped",
@@ -93,30 +98,66 @@ final class ScheduledJobWarnings {
     }
 
     /** The stream is empty for a fixed delay, which counts from the end of a run and so has no fixed period. */
-    private static Stream<Duration> triggerIntervals(Scheduled schedule, UnaryOperator<String> placeholders) {
+    private static Stream<Duration> fixedRate(Scheduled schedule, UnaryOperator<String> placeholders) {
         try {
-            if (!schedule.cron().isEmpty()) {
-                return sampleCronIntervals(CronExpression.parse(placeholders.apply(schedule.cron())));
-            }
             String rate = schedule.fixedRate() > 0 ? Long.toString(schedule.fixedRate()) : schedule.fixedRateString();
             return rate.isEmpty() ? Stream.empty() : Stream.of(
                     DurationStyle.detectAndParse(placeholders.apply(rate), schedule.timeUnit().toChronoUnit()));
         } catch (IllegalArgumentException unreadable) {
-            // The schedule is disabled, is a SpEL expression, or has a mistake that Spring reports itself.
+            // The rate is a SpEL expression, or has a mistake that Spring reports itself.
             return Stream.empty();
         }
     }
 
-    private static Stream<Duration> sampleCronIntervals(CronExpression cron) {
+    /**
+     * The crons of one method share its lock, so the gaps are those between the runs of all of them. Each cron has its
+     * own sample, or a frequent one would crowd out a rare one.
+     */
+    private static Stream<Duration> sampleCronIntervals(Method method, Duration hold,
+            UnaryOperator<String> placeholders) {
+        List<Cron> crons = findScheduledAnnotations(method).filter(schedule -> hasValidCron(schedule, placeholders))
+                .map(schedule -> Cron.of(schedule, placeholders)).toList();
         Stream.Builder<Duration> gaps = Stream.builder();
-        LocalDateTime run = cron.next(CRON_SAMPLE_START);
-        for (int count = 0; count < CRON_SAMPLE_SIZE && run != null; count++) {
-            LocalDateTime next = cron.next(run);
-            if (next != null) {
-                gaps.add(Duration.between(run, next));
+        for (Cron cron : crons) {
+            Instant run = cron.next(CRON_SAMPLE_START);
+            for (int count = 0; count < CRON_SAMPLE_SIZE && run != null; count++) {
+                for (Cron other : crons) {
+                    addGap(gaps, run, other.next(run));
+                    if (other != cron) {
+                        addGap(gaps, other.next(run.minus(hold).minusSeconds(1)), run);
+                    }
+                }
+                run = cron.next(run);
             }
-            run = next;
         }
         return gaps.build();
+    }
+
+    private static void addGap(Stream.Builder<Duration> gaps, @Nullable Instant earlier, @Nullable Instant later) {
+        if (earlier != null && later != null && earlier.isBefore(later)) {
+            gaps.add(Duration.between(earlier, later));
+        }
+    }
+
+    /** The offset is fixed, so that daylight saving time draws no warning. */
+    private record Cron(CronExpression expression, ZoneOffset offset) {
+
+        static Cron of(Scheduled schedule, UnaryOperator<String> placeholders) {
+            return new Cron(CronExpression.parse(placeholders.apply(schedule.cron())),
+                    zoneOf(schedule, placeholders).getRules().getOffset(CRON_SAMPLE_START));
+        }
+
+        @Nullable Instant next(Instant after) {
+            OffsetDateTime run = expression.next(after.atOffset(offset));
+            return run == null ? null : run.toInstant();
+        }
+
+        private static ZoneId zoneOf(Scheduled schedule, UnaryOperator<String> placeholders) {
+            try {
+                return StringUtils.parseTimeZoneString(placeholders.apply(schedule.zone())).toZoneId();
+            } catch (IllegalArgumentException emptyOrUnreadable) {
+                return ZoneId.systemDefault();
+            }
+        }
     }
 }

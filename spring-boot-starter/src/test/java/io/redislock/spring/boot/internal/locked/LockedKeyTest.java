@@ -89,6 +89,9 @@ class LockedKeyTest {
                 arguments("'order:' + #id", Mono.just(7), "order:MonoJust", "publisher or future"),
                 arguments("'order:' + #id.toString()", Mono.just(7), "order:MonoJust", "publisher or future"),
                 arguments("'' + #id", new Hashed(), Hashed.class.getName() + "@7", "hash code"),
+                arguments("'depot:' + #id", Depot.NORTH, "depot:NORTH", "name()"),
+                arguments("#id", Depot.NORTH, "NORTH", Depot.class.getName()),
+                arguments("'depot:' + #id.part", new Composite(Depot.NORTH), "depot:NORTH", "name()"),
                 arguments("'${app}:' + #id", 7, "${app}:7", "redislock.key-prefix"),
                 arguments("'order:#id'", 7, "order:#id", "outside the quotes"),
                 arguments("'order:#{id}'", 7, "order:#{id}", "outside the quotes"),
@@ -130,6 +133,9 @@ class LockedKeyTest {
     static Stream<Arguments> sound() {
         return Stream.of(
                 arguments("'user:' + #id", "Ada@example.org", "user:Ada@example.org"),
+                arguments("'depot:' + #id.name()", Depot.NORTH, "depot:NORTH"),
+                arguments("'depot:' + #id.toString()", Depot.NORTH, "depot:north"),
+                arguments("'state:' + #id", Thread.State.NEW, "state:NEW"),
                 arguments("'order:' + #id.size", new Bytes(7), "order:7"),
                 arguments("'Shop@1f:' + #id.size", new Bytes(7), "Shop@1f:7"),
                 arguments("'order:' + #orderId", 7, "order:7"),
@@ -278,6 +284,15 @@ class LockedKeyTest {
 
         public static String order(int id) {
             return "order:" + id;
+        }
+    }
+
+    public enum Depot {
+        NORTH;
+
+        @Override
+        public String toString() {
+            return "north";
         }
     }
 
