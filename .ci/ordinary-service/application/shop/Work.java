@@ -2,6 +2,7 @@ package shop;
 
 import java.io.IOException;
 import java.time.Duration;
+import java.time.LocalDate;
 import java.util.Optional;
 import org.springframework.data.redis.core.ReactiveStringRedisTemplate;
 import org.springframework.r2dbc.core.DatabaseClient;
@@ -75,7 +76,7 @@ class Work implements OrderController.Payments, Products.Catalog, ReportCache.Re
     }
 
     @Override
-    public int archiveWithJdbc() {
+    public int archiveWithJdbc(LocalDate day) {
         job("archive").block();
         return 1;
     }

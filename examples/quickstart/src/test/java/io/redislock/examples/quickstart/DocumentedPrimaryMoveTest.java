@@ -118,6 +118,8 @@ class DocumentedPrimaryMoveTest {
 
         run(target, code(2, 0));
         awaitReply(sentinels, code(2, 1), code(2, 2) + ", 1,");
+        sentinels.forEach(sentinel -> run(sentinel, "SENTINEL SET <name> down-after-milliseconds 2000"));
+        sentinels.forEach(sentinel -> run(sentinel, code(2, 4)));
 
         run(target, "CLIENT PAUSE 1000 WRITE"); // It lags behind the next write.
         application.set("latest", "kept");
@@ -126,6 +128,9 @@ class DocumentedPrimaryMoveTest {
                 .formatted(target.port(), code(3, 2), code(3, 3)));
         Await.until("it has caught up", () -> caughtUp.matcher(run(old, code(3, 1))).find());
 
+        // The operator takes longer than the Sentinels would usually wait.
+        assertThat(Await.within(Duration.ofSeconds(6), () -> sentinels.stream().anyMatch(sentinel ->
+                shows(sentinel, "INFO sentinel", "down,address")))).as("the pause is taken for a crash").isFalse();
         awaitReply(sentinels.subList(0, 1), code(4, 0), "OK");
 
         awaitReply(sentinels, code(5, 0), ", " + target.port());
@@ -138,6 +143,7 @@ class DocumentedPrimaryMoveTest {
         awaitReply(sentinels, code(6, 0), "port, " + target.port());
         awaitReply(replicas, code(6, 1), target.port() + "\r\n" + code(6, 2));
         old.kill();
+        sentinels.forEach(sentinel -> run(sentinel, code(6, 3).replace("<noted>", "30000")));
 
         for (EmbeddedRedis sentinel : sentinels) {
             run(sentinel, code(7, 0));

@@ -1,6 +1,7 @@
 package io.redislock.spring.boot.guide;
 
 import io.redislock.testsupport.Await;
+import java.time.LocalDate;
 import java.util.Map;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
@@ -62,7 +63,7 @@ final class ControlledWork
     }
 
     @Override
-    public int archiveWithJdbc() {
+    public int archiveWithJdbc(LocalDate day) {
         run().block(Await.PATIENCE);
         return 1;
     }

@@ -6,6 +6,8 @@ import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.Locked;
 import java.time.Duration;
+import java.time.LocalDate;
+import java.time.ZoneOffset;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.stereotype.Component;
@@ -20,7 +22,7 @@ class Jobs {
         Mono<Void> sendInvoices();
         Mono<Void> importPrices();
         Mono<Void> cleanUp();
-        int archiveWithJdbc();
+        int archiveWithJdbc(LocalDate day);
     }
 
     private final ReactiveRedisLocks locks;
@@ -56,7 +58,10 @@ class Jobs {
     @Scheduled(cron = "0 0 4 * * *", zone = "UTC")
     public Mono<Integer> archive() {
         LockOptions once = locks.defaults().noWait().holdAtLeast(Duration.ofHours(12)).finishOnCancel();
-        return locks.withLockCallable("archive", once, lock -> tasks.archiveWithJdbc()).onErrorComplete(busy());
+        return Mono.defer(() -> {
+            LocalDate today = LocalDate.now(ZoneOffset.UTC);
+            return locks.withLockCallable("archive", once, lock -> tasks.archiveWithJdbc(today));
+        }).onErrorComplete(busy());
     }
 }
 // end

@@ -32,14 +32,14 @@ class ExclusiveJobsTest {
         @Scheduled(cron = "0 0 3 * * *", zone = "UTC")
         @Locked(value = "'rebuild'", skipIfBusy = true, atLeast = "12h", finishOnCancel = true)
         public Mono<Void> nightly() {
-            LockOptions patient = locks.defaults().waitAtMost(Duration.ofMinutes(10));
+            LockOptions patient = locks.defaults().name("catalog").waitAtMost(Duration.ofMinutes(10));
             return locks.withLock("catalog", patient, lock -> rebuildCatalog());
         }
 
         @Scheduled(fixedDelay = 1000)
         @Locked(value = "'update'", skipIfBusy = true, atLeast = "5m", finishOnCancel = true)
         public Mono<Void> frequent() {
-            return locks.withLock("catalog", locks.defaults().noWait(), lock -> updateCatalog())
+            return locks.withLock("catalog", locks.defaults().name("catalog").noWait(), lock -> updateCatalog())
                     .onErrorComplete(busy());
         }
         // end
