@@ -13,7 +13,7 @@ final class WorkCancellation {
 
     /** Exists only for finishing work. */
     volatile Sinks.@Nullable Empty<Void> ignored;
-    /** Those of the transactions that wait for finishing work, but are not in its Reactor context. */
+    /** These transactions wait for finishing work, but are not in its Reactor context. */
     volatile List<WorkTracker> transactionTrackers = List.of();
     /** Whether the call was made by a clean-up of the enclosing work. */
     volatile boolean startedByCleanUp;
