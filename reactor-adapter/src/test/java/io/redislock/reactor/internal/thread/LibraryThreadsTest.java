@@ -69,24 +69,26 @@ class LibraryThreadsTest {
                 .isEqualTo("loop");
     }
 
+    /** On a busy machine, the first two items of a page can use up the budget. */
     @Test
-    void aResultDoesNotOvertakeAListenerThatHasMoved() {
+    void callersStillTakeTurnsWhenTheBudgetIsSpent() {
         List<String> order = new CopyOnWriteArrayList<>();
+        Caller job = new Caller(new Object());
         Caller request = new Caller(new Object());
 
         CompletableFuture.runAsync(() -> {
             AtomicLong nanos = new AtomicLong();
             EventLoopBudget.getOrCreateForEventLoop(laterReset -> { }, nanos::get)
                     .tryRun("slow", () -> nanos.addAndGet(51_000_000));
-            for (int listener = 0; listener < 10; listener++) {
-                threads.runHereOrOffload("key", () -> order.add("listener"), threads::runOnOtherThread);
+            for (int item = 0; item < 10; item++) {
+                threads.deliver("item", () -> order.add("item"), moved -> threads.runOnOtherThread(() -> job, moved));
             }
-            threads.deliver("key", () -> order.add("result"), moved -> threads.runOnOtherThread(() -> request, moved));
+            threads.deliver("key", () -> order.add("request"), moved -> threads.runOnOtherThread(() -> request, moved));
         }, task -> new Thread(task, "loop").start()).join();
         coreGate.complete(null);
 
         Await.until("all have run", () -> order.size() == 11);
-        assertThat(order).last().isEqualTo("result");
+        assertThat(order.indexOf("request")).isLessThanOrEqualTo(2);
     }
 
     @Test
