@@ -119,7 +119,8 @@ class DocumentedPrimaryMoveTest {
         run(target, code(2, 0));
         awaitReply(sentinels, code(2, 1), code(2, 2) + ", 1,");
         sentinels.forEach(sentinel -> run(sentinel, "SENTINEL SET <name> down-after-milliseconds 2000"));
-        sentinels.forEach(sentinel -> run(sentinel, code(2, 4)));
+        awaitReply(sentinels, code(2, 4), code(2, 3) + ", 2000,");
+        sentinels.forEach(sentinel -> run(sentinel, code(2, 5)));
 
         run(target, "CLIENT PAUSE 1000 WRITE"); // It lags behind the next write.
         application.set("latest", "kept");

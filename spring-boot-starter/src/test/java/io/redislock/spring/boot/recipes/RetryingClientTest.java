@@ -10,6 +10,8 @@ import io.redislock.test.InMemoryLocks;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.http.HttpStatus;
 import org.springframework.http.ProblemDetail;
@@ -87,11 +89,16 @@ class RetryingClientTest {
     @RestControllerAdvice
     static class Advice {
 
+        private final Logger log = LoggerFactory.getLogger(Advice.class);
+
         // snippet: no-retry-after-work
         @ExceptionHandler
         Mono<ProblemDetail> forbidRetryAfterWork(RedisLockException failure) {
-            return busy().or(unavailable()).test(failure) ? Mono.error(failure)
-                    : Mono.just(ProblemDetail.forStatusAndDetail(HttpStatus.INTERNAL_SERVER_ERROR, "It may have run."));
+            if (busy().or(unavailable()).test(failure)) {
+                return Mono.error(failure);
+            }
+            log.error("A lock failed, and the work may have run", failure);
+            return Mono.just(ProblemDetail.forStatusAndDetail(HttpStatus.INTERNAL_SERVER_ERROR, "It may have run."));
         }
         // end
     }

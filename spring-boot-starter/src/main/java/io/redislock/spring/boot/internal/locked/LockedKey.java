@@ -160,7 +160,7 @@ final class LockedKey {
                     "a publisher or future is part of the key, which gets a name such as MonoJust and no value",
                     "Take the value as the argument: id.flatMap(bean::method) in another bean.");
         }
-        parts.findEnumWithOtherText().ifPresent(type -> warnOfKey("the key contains the name() of a "
+        parts.findEnumWithOtherText().ifPresent(type -> warnOfKey("the key contains the name() of the enum "
                 + type.getTypeName() + ", while a key that is concatenated in code contains its toString(), and so is "
                 + "another lock", "Call name(), which keeps this key, or toString(), and do the same everywhere."));
         if (parts.mayHaveConvertedCollectionToText()) {
