@@ -66,12 +66,13 @@ class ReindexingTest {
     @Test
     void anErrorInPlaceOfTheLossWouldFailAndLetTheWorkRunOn() {
         Sinks.One<String> second = Sinks.one();
+        Sinks.Empty<Void> ended = Sinks.empty();
         Function<RedisLock, Flux<String>> work = lock -> documents.concatMap(document -> {
             begun.add(document);
             return document.equals("second")
                     ? on.delete("lock:trap").then(second.asMono())
                     : Mono.just(document);
-        });
+        }).doOnComplete(ended::tryEmitEmpty);
         Flux<String> trapped = Flux.usingWhen(
                 on.a().acquire("trap"),
                 lock -> work.apply(lock).takeUntilOther(lock.lost()
@@ -81,6 +82,7 @@ class ReindexingTest {
         assertThatExceptionOfType(LockLostException.class).isThrownBy(() -> trapped.blockLast(OnRedis.SOON));
         assertThat(begun).containsExactly("first", "second");
         second.tryEmitValue("second");
+        ended.asMono().block(OnRedis.SOON); // the loss can be reported before Redis has answered the DEL
         assertThat(begun).as("goes on without a lock").containsExactly("first", "second", "third");
     }
 
