@@ -86,6 +86,12 @@ final class LockHandle implements RedisLock, UndecoratedGrantedLock {
         return !holder.isOpen();
     }
 
+    @Override
+    public boolean isKeptAfterClose() {
+        return holder.isOpen() && held.loss().orElse(null) == LockLoss.CLOSED && held.lease().state() == LockState.LOST
+                && held.lease().isBeforeDeadline();
+    }
+
     private boolean hasLeft() {
         return holder.hasLeftWhileHeld();
     }

@@ -153,7 +153,7 @@ private suspend fun <T> whileHeld(
 ): T =
     coroutineScope {
         val watch = Job(coroutineContext.job)
-        watch.invokeOnCompletion { if (it is CancellationException) scope.cancelWork {} } // by the caller
+        watch.invokeOnCompletion { if (it is CancellationException) scope.markCancelled() } // by the caller
         val watching = Disposables.composite()
         try {
             coroutineScope {

@@ -5,6 +5,8 @@ import io.redislock.reactor.internal.time.TimeSource;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
 /**
@@ -13,58 +15,101 @@ import reactor.core.publisher.Mono;
  * <p><b>The problem.</b> A loss cancels the work, and the cancel rolls its transactions back. But after a pause of the
  * process, all timers and replies are due at once, so the work can reach its commit before the cancel arrives.
  *
- * <p><b>Clean-ups.</b> A transaction that begins after the work was cancelled, as in a {@code finally} block, is a
- * <i>clean-up</i>. It does not rely on a lock that is lost already, and commits without it. Only the innermost running
- * work counts, because finishing work does not stop when the work around it is cancelled. The announcement of the loss
- * would be the wrong test, since the work goes on until the cancel.
+ * <p><b>The rule.</b> A transaction commits only if none of the locks around it has <i>lapsed</i>. A lock lapses when
+ * it is lost, unless the loss is due to closing. Closing releases a key only after its transactions have ended, so that
+ * lock lapses at its deadline.
  *
- * <p><b>Waiting for the cancel.</b> A cancel runs the application's handlers on its way. Meanwhile, the work can begin
- * a transaction on another thread, which looks like a clean-up. It commits only after the cancel has returned, and is
- * rolled back if the cancel has reached it. A failed check waits for the cancel too. The work thus ends as after any
- * other loss, and its error handlers do not run in place of its clean-up. Both waits are limited, because a handler may
- * block on its transaction, and a cancel does not reach every transaction.
+ * <p><b>Clean-ups.</b> If a lock of the cancelled work has lapsed before its clean-up begins, that clean-up needs none
+ * of the work's locks, because nested locks are often lost a moment apart. It still needs the locks that it acquires
+ * itself. Only the cancel of the innermost running work makes a clean-up, because finishing work does not stop when the
+ * work around it is cancelled. The announcement of the loss would be the wrong test, since the work goes on until the
+ * cancel.
+ *
+ * <p><b>Waiting for the cancel.</b> A cancel takes time, and runs the application's handlers on its way. A transaction
+ * waits for it in three cases. Each wait is limited, because a handler may block on its transaction, and a cancel does
+ * not reach every transaction.
+ * <ul>
+ * <li>The work can begin a transaction on another thread meanwhile, which looks like a clean-up. It is rolled back if
+ *     the cancel then reaches it.
+ * <li>So is a transaction under a closed lock, whose body may have ended halfway because it has seen the loss.
+ * <li>A failed check waits so that the work ends as after any other loss, and its error handlers do not run in place of
+ *     its clean-up.
+ * </ul>
  */
 public final class LeaseCheck {
 
-    private final List<LockProtectingWork> requiredLocks = new ArrayList<>(2);
-    private final List<Mono<Void>> earlierCancels = new ArrayList<>(0);
+    private final List<EnclosingLock> required;
+    private final List<EnclosingLock> waived;
     private final WorkScope innermost;
     private final TimeSource time;
-    private final boolean ignoresLoss;
 
     public LeaseCheck(WorkScope current) {
-        boolean cleanUp = current.isCleaningUp();
-        boolean ignored = false;
-        for (WorkScope scope = current; scope != null; scope = scope.outer()) {
-            LockProtectingWork lock = scope.protectingLock();
-            if (lock != null && cleanUp && lock.loss().isPresent()) {
-                ignored = true;
-            } else if (lock != null) {
-                requiredLocks.add(lock);
-            }
-            if (scope.hasCancellation(WorkCancellation::wasBegunByOtherThread)) {
-                earlierCancels.add(scope.cancellation().whenReturned());
-            }
-            cleanUp |= scope.hasCancellation(cancel -> cancel.startedByCleanUp);
-        }
-        this.ignoresLoss = ignored;
+        List<EnclosingLock> ofCancelledWork = findLocks(findCancelledWork(current));
+        this.waived = ofCancelledWork.stream().anyMatch(EnclosingLock::hasLapsed) ? ofCancelledWork : List.of();
+        this.required = findLocks(current);
+        required.removeIf(lock -> waived.stream().anyMatch(other -> other.scope == lock.scope));
         this.innermost = Objects.requireNonNullElse(WorkScope.innermostRunningScope(current), current);
         this.time = current.time();
     }
 
-    /** Subscribe to this while a cancel can still roll the transaction back. */
-    public Mono<Void> awaitCancelInTransit() {
-        return ignoresLoss ? limit(Mono.when(earlierCancels)) : Mono.empty();
+    /** Returns the work after which a transaction in this scope cleans up, or {@code null} if it is no clean-up. */
+    private static @Nullable WorkScope findCancelledWork(WorkScope current) {
+        if (current.isCleaningUp()) {
+            return current;
+        }
+        WorkScope scope = current;
+        while (scope != null && !scope.wasStartedByCleanUp()) {
+            scope = scope.outer();
+        }
+        return scope == null ? null : scope.outer();
     }
 
-    /** Reads the clock when it is called. The result fails with a {@link LockLostException} if a lease has ended. */
-    public Mono<Void> failIfLost() {
-        return LockProtectingWork.findFirstLoss(requiredLocks)
-                .map(loss -> limit(innermost.cancellation().whenReturned()).then(Mono.<Void>error(loss)))
+    private static List<EnclosingLock> findLocks(@Nullable WorkScope innermost) {
+        List<EnclosingLock> locks = new ArrayList<>();
+        for (WorkScope scope = innermost; scope != null; scope = scope.outer()) {
+            LockProtectingWork lock = scope.protectingLock();
+            if (lock != null) {
+                locks.add(new EnclosingLock(scope, lock, scope.isCancelled(), scope.isBeingCancelledByThisThread()));
+            }
+        }
+        return locks;
+    }
+
+    /** Subscribe to this when the body has ended, while a cancel can still roll the transaction back. */
+    public Mono<Void> awaitCancelInTransit() {
+        return Mono.defer(() -> {
+            List<Mono<Void>> cancels = Stream.concat(waived.stream().filter(EnclosingLock::wasCancelled),
+                    required.stream().filter(lock -> lock.scope.isKeptAfterClose()))
+                    .map(EnclosingLock::whenCancelReturned).toList();
+            return cancels.isEmpty() ? Mono.empty() : limit(Mono.when(cancels));
+        });
+    }
+
+    /** Reads the clock when it is called. The result fails with a {@link LockLostException} if a lock has lapsed. */
+    public Mono<Void> failIfLapsed() {
+        return LockProtectingWork
+                .findFirstLoss(required.stream().filter(EnclosingLock::hasLapsed).map(EnclosingLock::lock).toList())
+                .map(loss -> limit(innermost.whenCancelReturned()).then(Mono.<Void>error(loss)))
                 .orElse(Mono.empty());
     }
 
     private Mono<Void> limit(Mono<Void> wait) {
         return wait.or(time.delayThenLeaveTimerThread(FinishingWork.CANCEL_IN_TRANSIT).then());
+    }
+
+    /**
+     * @param wasCancelled whether the cancel of the lock's work had begun before the transaction
+     * @param beganInCancel whether that cancel has begun the transaction, and so may be blocking on it
+     */
+    private record EnclosingLock(WorkScope scope, LockProtectingWork lock, boolean wasCancelled,
+            boolean beganInCancel) {
+
+        boolean hasLapsed() {
+            return lock.loss().isPresent() && !scope.isKeptAfterClose();
+        }
+
+        Mono<Void> whenCancelReturned() {
+            return beganInCancel ? Mono.empty() : scope.whenCancelReturned();
+        }
     }
 }

@@ -28,6 +28,9 @@ public interface UndecoratedGrantedLock extends LockProtectingWork {
      */
     boolean isReleasedByHolder();
 
+    /** Whether closing has ended the lease, but the key is neither released nor past its deadline. Reads the clock. */
+    boolean isKeptAfterClose();
+
     /**
      * Records that the application has received this lock or begun to run work under it. From now on, a release
      * respects {@link LockOptions#holdAtLeast}. If the lock is one of several that were requested together, its minimum

@@ -1,27 +1,44 @@
 package io.redislock.reactor.internal.work;
 
 import java.util.List;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 /**
- * The part of a {@link WorkScope} that only a cancel needs. It is created on first use, because the default limit on
- * pending calls depends on their size.
+ * The part of a {@link WorkScope} that is needed only by work that is cancelled, finishes on cancel, or belongs to a
+ * clean-up. It is created on first use, because the default limit on pending calls depends on their size.
  */
 final class WorkCancellation {
 
-    /** Exists only for finishing work. */
-    volatile Sinks.@Nullable Empty<Void> ignored;
     /** These transactions wait for finishing work, but are not in its Reactor context. */
     volatile List<WorkTracker> transactionTrackers = List.of();
     /** Whether the call was made by a clean-up of the enclosing work. */
     volatile boolean startedByCleanUp;
 
     private final Sinks.Empty<Void> returned = Sinks.empty();
+    private volatile Sinks.@Nullable Empty<Void> ignored;
     private volatile boolean begun;
     /** It is not volatile, because it matters only to the thread that wrote it. */
     private @Nullable Thread cancellingThread;
+
+    void markFinishOnCancel() {
+        ignored = Sinks.empty();
+    }
+
+    boolean finishesOnCancel() {
+        return ignored != null;
+    }
+
+    void onIgnored() {
+        Objects.requireNonNull(ignored, "finishing").tryEmitEmpty();
+    }
+
+    Mono<Void> whenIgnored() {
+        Sinks.Empty<Void> signal = ignored;
+        return signal == null ? Mono.never() : signal.asMono();
+    }
 
     void run(Runnable cancel) {
         begun = true;
@@ -34,12 +51,17 @@ final class WorkCancellation {
         }
     }
 
+    void markReturned() {
+        begun = true;
+        returned.tryEmitEmpty();
+    }
+
     boolean hasBegun() {
         return begun;
     }
 
-    boolean wasBegunByOtherThread() {
-        return begun && cancellingThread != Thread.currentThread();
+    boolean isRunningOnThisThread() {
+        return cancellingThread == Thread.currentThread();
     }
 
     Mono<Void> whenReturned() {

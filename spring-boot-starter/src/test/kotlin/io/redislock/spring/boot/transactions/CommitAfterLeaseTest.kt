@@ -1,22 +1,12 @@
 package io.redislock.spring.boot.transactions
 
-import io.r2dbc.spi.ConnectionFactories
 import io.redislock.LockLostException
-import io.redislock.LockOptions
-import io.redislock.internal.lease.LeaseClock
 import io.redislock.reactor.BlockingLocks
-import io.redislock.reactor.ReactiveRedisLocks
-import io.redislock.reactor.internal.store.LockStore
-import io.redislock.reactor.internal.time.TimeSource
 import io.redislock.reactor.locked
 import io.redislock.reactor.withLockAndAwait
 import io.redislock.spring.boot.support.FlushedLog
-import io.redislock.test.internal.InMemoryLockStore
 import io.redislock.testsupport.Await
-import java.time.Duration
-import java.util.UUID
 import java.util.concurrent.CompletableFuture
-import java.util.concurrent.atomic.AtomicLong
 import kotlin.concurrent.thread
 import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.awaitCancellation
@@ -33,18 +23,15 @@ import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.EnumSource
 import org.springframework.boot.test.system.CapturedOutput
 import org.springframework.boot.test.system.OutputCaptureExtension
-import org.springframework.r2dbc.core.DatabaseClient
 import reactor.core.publisher.Mono
 import reactor.core.publisher.Sinks
-import reactor.core.scheduler.Scheduler
 import reactor.core.scheduler.Schedulers
 
 /** The quick form of [PausedHolderTest]: the wall clock jumps past the lease, which makes no timer fire. */
 @ExtendWith(OutputCaptureExtension::class)
 internal class CommitAfterLeaseTest {
-    private val connections = ConnectionFactories.get("r2dbc:h2:mem:///${UUID.randomUUID()};DB_CLOSE_DELAY=-1")
-    private val database = DatabaseClient.create(connections)
-    private val clock = JumpingClock()
+    private val fixture = JumpingClockFixture()
+    private val clock = fixture.clock
 
     @ParameterizedTest
     @EnumSource
@@ -174,6 +161,67 @@ internal class CommitAfterLeaseTest {
     }
 
     @Test
+    fun cleanUpNeedsNoNestedLockOnceOneIsLost() = booking {
+        val secondPause = Mono.fromRunnable<Void> { clock.jump(longLease.expiry()) }
+        val inner = locks.withLock(key) { afterCancel(service.required(secondPause.then(audit))) }
+
+        locks.withLock("outer", longLease) { inner }.onErrorComplete(LockLostException::class.java)
+            .block(Await.PATIENCE)
+
+        awaitAudit()
+        assertThat(seatsOf("stale")).isEmpty()
+    }
+
+    @Test
+    fun jobThatTheWorkHasLeftRunningIsNoCleanUp() = booking {
+        val resumed = Sinks.empty<Void>()
+        val job = CompletableFuture<CompletableFuture<*>>()
+        val completed = CompletableFuture<Unit>()
+        val laterTransaction = resumed.asMono().then(service.requiresNew(write))
+        val call = locks.withLock(key) {
+            Mono.deferContextual { context ->
+                job.complete(service.readOnly(laterTransaction).contextWrite(context).toFuture())
+                Mono.empty<Void>()
+            }.doFinally { completed.complete(Unit) }
+        }.toFuture()
+        assertThat(completed).succeedsWithin(Await.PATIENCE)
+
+        clock.jump()
+        resumed.tryEmitEmpty()
+
+        assertThat(job.get()).failsWithin(Await.PATIENCE)
+        assertThat(call).failsWithin(Await.PATIENCE)
+        assertThat(seatsOf("stale")).isEmpty()
+    }
+
+    @Test
+    fun transactionRollsBackAfterTheWorksOwnReleaseHasFoundTheKeyGone() = booking {
+        val call = locks.withLock(key) { lock ->
+            locks.release(key, lock.value()).then(lock.release()).then(service.required(write))
+        }
+
+        assertThatThrownBy { call.block(Await.PATIENCE) }.isInstanceOf(LockLostException::class.java)
+        assertThat(seatsOf("stale")).isEmpty()
+    }
+
+    @Test
+    fun finallyOfAnInnerBlockingCallIsNoCleanUpIfOnlyTheOuterLockIsLost() = booking {
+        val blocking = BlockingLocks.of(locks)
+
+        assertThatThrownBy {
+            blocking.locked(key) {
+                blocking.locked("inner", longLease) {
+                    assertThatThrownBy { pauseThenTransaction.block(Await.PATIENCE) }
+                    Thread.interrupted()
+                    service.required(audit).block(Await.PATIENCE)
+                }
+            }
+        }.isInstanceOf(LockLostException::class.java)
+
+        assertThat(seatsOf("audit")).isEmpty()
+    }
+
+    @Test
     fun readOnlyTransactionDoesNotFail() = booking {
         val read = Sinks.one<Any>()
 
@@ -192,41 +240,9 @@ internal class CommitAfterLeaseTest {
         assertThat(seatsOf("stale")).containsExactly(key)
     }
 
-    private fun seatsOf(writer: String) = Booking.seatsOf(database, writer).block(Await.PATIENCE)!!
+    private fun seatsOf(writer: String) = fixture.seatsOf(writer)
 
     private fun awaitAudit() = Await.until("the clean-up has committed") { seatsOf("audit").size == 1 }
 
-    private fun booking(test: Booking.() -> Unit) {
-        database.sql(Booking.CREATE_TABLE).then().block(Await.PATIENCE)
-        bookingApplication(connections).withBean(ReactiveRedisLocks::class.java, ::locksOnJumpingClock).run { context ->
-            val service = context.getBean(BookingService::class.java)
-            Booking(service, database, "seat", Mono.fromRunnable(clock::jump)).test()
-        }
-    }
-
-    private fun locksOnJumpingClock() = Class.forName("io.redislock.reactor.DefaultReactiveRedisLocks")
-        .getDeclaredConstructor(
-            LockStore::class.java,
-            LeaseClock::class.java,
-            Scheduler::class.java,
-            LockOptions::class.java,
-        )
-        .apply { isAccessible = true }
-        .newInstance(InMemoryLockStore(clock), clock, null, LockOptions.defaults()) as ReactiveRedisLocks
-
-    private class JumpingClock : TimeSource {
-        private val jumped = AtomicLong()
-
-        fun jump() {
-            jumped.addAndGet(Duration.ofMinutes(1).toMillis())
-        }
-
-        override fun wallMillis() = System.currentTimeMillis() + jumped.get()
-
-        override fun nanoTime() = System.nanoTime()
-
-        override fun timerScheduler(): Scheduler = TimeSource.SYSTEM.timerScheduler()
-
-        override fun applicationCodeExecutor() = TimeSource.SYSTEM.applicationCodeExecutor()
-    }
+    private fun booking(test: Booking.() -> Unit) = fixture.booking(test)
 }

@@ -12,6 +12,6 @@ record LeaseCheckBeforeCommit(LeaseCheck check) implements TransactionSynchroniz
 
     @Override
     public Mono<Void> beforeCommit(boolean readOnly) {
-        return readOnly ? Mono.empty() : Mono.defer(check::failIfLost);
+        return readOnly ? Mono.empty() : Mono.defer(check::failIfLapsed);
     }
 }
