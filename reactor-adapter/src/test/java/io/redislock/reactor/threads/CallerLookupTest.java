@@ -63,6 +63,19 @@ class CallerLookupTest {
         assertThat(CallerLookup.find(unfinished).identity()).isSameAs(unfinished);
     }
 
+    /** A {@code cache()} ends a chain, and answers by counting its whole list. */
+    @Test
+    void theLastSubscriberIsNotAskedForItsItems() {
+        List<Scannable.Attr<?>> asked = new ArrayList<>();
+        Scannable last = attribute -> {
+            asked.add(attribute);
+            return null;
+        };
+
+        assertThat(CallerLookup.find(last).identity()).isSameAs(last);
+        assertThat(asked).containsExactly(Scannable.Attr.ACTUAL);
+    }
+
     private Flux<Object> job(int items) {
         return Flux.range(0, items).flatMap(item -> call.map(Object::toString).retry(1));
     }

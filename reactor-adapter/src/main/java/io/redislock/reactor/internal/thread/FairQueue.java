@@ -16,14 +16,23 @@ import org.jspecify.annotations.Nullable;
  * <ul>
  * <li>Each caller's tasks wait in a <i>lane</i>, and keep their order.
  * <li>Callers that arrive in one <i>burst</i> share a turn, because they may be the items of one job.
- * <li>At least every second task is the oldest. A job's items hold their locks while they wait, and this way no task
- *     waits for more than twice as many turns as in a FIFO queue.
+ * <li>The oldest tasks get at least every second turn, and as much time as the tasks that overtake them. A job's items
+ *     hold their locks while they wait, and this way no task waits more than about twice as long as in a FIFO queue.
  * </ul>
  */
 final class FairQueue<T> {
 
     /** The replies of one read follow each other within microseconds. */
     private static final long MAX_GAP_IN_BURST_NANOS = 300_000;
+
+    /** Lets tasks of about equal length alternate, although a debt is paid only when a task ends. */
+    static final long TOLERATED_DEBT_NANOS = 5_000_000;
+    /** The pool adds threads beside a task that takes longer, so the others do not wait for all of it. */
+    static final long MAX_CHARGE_NANOS = 50_000_000;
+
+    /** One run of a task, which must be passed to {@link #end} afterwards. */
+    record Turn<T>(T task, boolean overtakes, long startNanos) {
+    }
 
     private final LongSupplier nanoClock;
     /** An empty queue drops its collections, whose tables would keep the size of the largest surge. */
@@ -40,15 +49,22 @@ final class FairQueue<T> {
         contents.add(caller, task);
     }
 
-    @Nullable T poll() {
+    @Nullable Turn<T> poll() {
         if (contents == null) {
             return null;
         }
-        T next = contents.removeNext();
+        Turn<T> next = contents.removeNext();
         if (contents.byAge.isEmpty()) {
             contents = null;
         }
         return next;
+    }
+
+    void end(Turn<T> turn) {
+        if (contents != null) {
+            long charge = Math.min(nanoClock.getAsLong() - turn.startNanos, MAX_CHARGE_NANOS);
+            contents.debtNanos = Math.max(0, contents.debtNanos + (turn.overtakes ? charge : -charge));
+        }
     }
 
     int size() {
@@ -79,6 +95,8 @@ final class FairQueue<T> {
         /** Moves to the end only at the next turn, so that it follows the callers that have arrived meanwhile. */
         private @Nullable Burst served;
         private boolean oldestWasOvertaken;
+        /** How much longer the overtaking tasks have run than the oldest ones. */
+        private long debtNanos;
 
         void add(Caller caller, T task) {
             Lane lane = lanes.computeIfAbsent(caller, this::openLane);
@@ -99,9 +117,9 @@ final class FairQueue<T> {
             return lane;
         }
 
-        T removeNext() {
+        Turn<T> removeNext() {
             Lane oldest = first(byAge).lane;
-            Lane lane = oldestWasOvertaken ? oldest : nextInTurn();
+            Lane lane = oldestWasOvertaken || debtNanos > TOLERATED_DEBT_NANOS ? oldest : nextInTurn();
             oldestWasOvertaken = lane != oldest;
             Entry entry = lane.entries.remove();
             byAge.remove(entry);
@@ -110,7 +128,7 @@ final class FairQueue<T> {
             } else {
                 moveToEnd(lane.burst.lanes, lane);
             }
-            return entry.task;
+            return new Turn<>(entry.task, oldestWasOvertaken, nanoClock.getAsLong());
         }
 
         private Lane nextInTurn() {

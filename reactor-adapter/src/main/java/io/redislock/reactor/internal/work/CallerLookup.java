@@ -33,9 +33,10 @@ public final class CallerLookup {
     public static Caller find(Object subscriber) {
         Object last = subscriber;
         try {
-            for (int step = 0; step < MAX_STEPS && last instanceof Scannable link && !hasManyItems(link); step++) {
+            for (int step = 0; step < MAX_STEPS && last instanceof Scannable link; step++) {
                 Object next = link.scanUnsafe(Scannable.Attr.ACTUAL);
-                if (next == null) {
+                // The last subscriber is not asked for its items, because a cache() would count them one by one.
+                if (next == null || hasManyItems(link)) {
                     break;
                 }
                 last = next;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.testsupport.Await;
 import java.lang.ref.Reference;
 import java.lang.ref.WeakReference;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -20,15 +21,20 @@ import org.junit.jupiter.params.provider.MethodSource;
 class FairQueueTest {
 
     private static final long GAP_NANOS = 1_000_000;
+    private static final long LONGEST_TASK_NANOS = 16_000_000;
 
-    /** @param ahead how many tasks were queued when this one arrived */
-    private record Task(Caller caller, int number, int ahead, int turnsAtArrival) {
+    /**
+     * @param ahead how many tasks were queued when this one arrived
+     * @param nanosAhead how long those tasks run
+     */
+    private record Task(Caller caller, int number, long nanos, int ahead, long nanosAhead, int turnsAtArrival) {
     }
 
     private long nanos;
     private final FairQueue<Task> queue = new FairQueue<>(() -> nanos);
     private final List<Task> served = new ArrayList<>();
     private int added;
+    private long queuedNanos;
 
     static LongStream seeds() {
         return LongStream.range(0, 30);
@@ -51,6 +57,31 @@ class FairQueueTest {
 
         assertThat(IntStream.range(0, served.size())).allMatch(turn ->
                 turn + 1 - served.get(turn).turnsAtArrival <= 2 * (served.get(turn).ahead + 1));
+    }
+
+    @ParameterizedTest
+    @MethodSource("seeds")
+    void noTaskWaitsMoreThanTwiceAsLongAsInAFifoQueue(long seed) {
+        runRandomly(seed);
+
+        for (int turn = 0; turn < served.size(); turn++) {
+            Task task = served.get(turn);
+            long waited = served.subList(task.turnsAtArrival, turn).stream().mapToLong(Task::nanos).sum();
+            assertThat(waited).as("%s", task)
+                    .isLessThanOrEqualTo(2 * task.nanosAhead + FairQueue.TOLERATED_DEBT_NANOS + LONGEST_TASK_NANOS);
+        }
+    }
+
+    @Test
+    void aTaskThatBlocksSuspendsTheTurnsOnlyBriefly() {
+        Caller job = newCaller();
+        IntStream.range(0, 1000).forEach(item -> add(job, GAP_NANOS));
+        nanos += GAP_NANOS;
+        Caller blocking = newCaller();
+        add(blocking, Duration.ofMinutes(1).toNanos());
+        assertThat(List.of(serve().caller, serve().caller)).contains(blocking);
+
+        assertThat(turnsOfANewRequest()).isLessThanOrEqualTo((int) (FairQueue.MAX_CHARGE_NANOS / GAP_NANOS));
     }
 
     @Test
@@ -119,7 +150,10 @@ class FairQueueTest {
         return turns;
     }
 
-    /** Mixes the pages of a few jobs, bursts of separate callers, and single requests, and ends with an empty queue. */
+    /**
+     * Mixes the pages of a few jobs, bursts of separate callers, and single requests, with tasks of very different
+     * lengths. Ends with an empty queue.
+     */
     private void runRandomly(long seed) {
         Random random = new Random(seed);
         List<Caller> jobs = Stream.generate(FairQueueTest::newCaller).limit(1 + random.nextInt(4)).toList();
@@ -128,10 +162,11 @@ class FairQueueTest {
             nanos += random.nextLong(GAP_NANOS);
             Caller job = jobs.get(random.nextInt(jobs.size()));
             int count = 1 + random.nextInt(random.nextBoolean() ? 3 : 30);
+            long length = LONGEST_TASK_NANOS >> 3 * random.nextInt(4);
             switch (random.nextInt(5)) {
-                case 0 -> IntStream.range(0, count).forEach(item -> add(job));
-                case 1 -> IntStream.range(0, count).forEach(item -> add(newCaller()));
-                case 2 -> add(newCaller());
+                case 0 -> IntStream.range(0, count).forEach(item -> add(job, length));
+                case 1 -> IntStream.range(0, count).forEach(item -> add(newCaller(), length));
+                case 2 -> add(newCaller(), length);
                 default -> IntStream.range(0, Math.min(count, queue.size())).forEach(turn -> serve());
             }
             assertThat(queue.size() + served.size() - added).isEqualTo(before);
@@ -147,12 +182,20 @@ class FairQueueTest {
     }
 
     private void add(Caller caller) {
-        queue.add(caller, new Task(caller, added++, queue.size(), served.size()));
+        add(caller, 0);
+    }
+
+    private void add(Caller caller, long length) {
+        queue.add(caller, new Task(caller, added++, length, queue.size(), queuedNanos, served.size()));
+        queuedNanos += length;
     }
 
     private Task serve() {
-        Task next = queue.poll();
-        served.add(next);
-        return next;
+        FairQueue.Turn<Task> turn = queue.poll();
+        nanos += turn.task().nanos;
+        queuedNanos -= turn.task().nanos;
+        queue.end(turn);
+        served.add(turn.task());
+        return turn.task();
     }
 }
