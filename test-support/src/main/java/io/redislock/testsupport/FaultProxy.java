@@ -128,7 +128,12 @@ public final class FaultProxy implements AutoCloseable {
 
     /** New connections go to this server, as when a DNS name moves. Existing ones stay. */
     public void leadTo(RedisServer other) {
-        toServer = toServer.host(other.host()).port(other.port());
+        leadTo(other.host(), other.port());
+    }
+
+    /** New connections go to this address. Existing ones stay. */
+    public void leadTo(String host, int port) {
+        toServer = toServer.host(host).port(port);
     }
 
     /** Whether new connections are closed at once, without reaching the server. Existing ones stay. */

@@ -51,6 +51,11 @@ public final class RedisProxy implements AutoCloseable {
 
     /** Gives each connection to the next server, whatever its role. */
     public static RedisProxy haproxy(List<? extends RedisServer> servers) {
+        return haproxy(servers, 0);
+    }
+
+    /** @param connectionsPerSecond how many it accepts, while the others wait in a queue; zero for no limit */
+    public static RedisProxy haproxy(List<? extends RedisServer> servers, int connectionsPerSecond) {
         int port = FreePort.find();
         String config = """
                 global
@@ -58,11 +63,13 @@ public final class RedisProxy implements AutoCloseable {
                   nbthread 1
                 listen redis
                   bind %s:%s
+                  backlog 4096
+                  rate-limit sessions %s
                   balance roundrobin
                   timeout connect 30s
                   timeout client 10m
                   timeout server 10m
-                """.formatted(HOST, port) + servers.stream()
+                """.formatted(HOST, port, connectionsPerSecond) + servers.stream()
                 .map(server -> "  server s" + server.port() + " " + server.host() + ":" + server.port() + "\n")
                 .collect(Collectors.joining());
         return new RedisProxy(List.of(port), config, "haproxy", "-db", "-f", "config");
@@ -100,8 +107,12 @@ public final class RedisProxy implements AutoCloseable {
         return !process.isAlive();
     }
 
+    public int port() {
+        return ports.get(0);
+    }
+
     public String uri() {
-        return "redis://" + HOST + ":" + ports.get(0);
+        return "redis://" + HOST + ":" + port();
     }
 
     @Override

@@ -108,7 +108,7 @@ public final class ClusterConnections implements Connections {
     }
 
     private Mono<Timed<StatefulRedisConnection<String, String>>> connectFurther(RedisEndpointConnector endpoint) {
-        return OverlappingAttempts.connect(connecting.apply(endpoint), connecting.apply(endpoint.withUsualTimeout()));
+        return OverlappingAttempts.connect(connecting.apply(endpoint), connecting.apply(endpoint.forExtraAttempts()));
     }
 
     @Override

@@ -4,6 +4,7 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import reactor.core.publisher.Mono;
 
@@ -17,17 +18,26 @@ import reactor.core.publisher.Mono;
  *
  * <p>Only attempts at the main connection compete for the extended timeout. The first attempt at a further connection
  * always gets it, because a distant server could otherwise not be reached while the main connection is being replaced.
+ *
+ * <p>The <i>extra</i> attempts at a further connection get the usual timeout, and are rationed. They help if some
+ * attempts are never answered, but a server that queues new connections also spends time on abandoned ones, so there
+ * they would keep the queue growing. A prompt handshake restores the ration, and one that was queued cancels it.
  */
 final class AdaptiveConnectTimeout {
 
-    enum Choice { EXTENDED_IF_FREE, EXTENDED, USUAL }
+    enum Choice { EXTENDED_IF_FREE, EXTENDED, EXTRA }
 
     private static final Duration MIN_TIMEOUT = Duration.ofSeconds(2);
     private static final int EXTENSION_FACTOR = 4;
     /** An estimate for TCP, TLS, HELLO, SELECT and CLIENT SETINFO. */
     private static final int HANDSHAKE_ROUND_TRIPS = 6;
+    /** If half of all attempts go unanswered, this many fail together once in 4,096 times. */
+    private static final int EXTRA_ATTEMPTS = 12;
+    /** A handshake that takes this much longer than its round trips has waited in a queue. */
+    private static final Duration QUEUEING_DELAY = Duration.ofSeconds(1);
 
     private final Duration maxTimeout;
+    private final AtomicInteger extraAttemptsLeft = new AtomicInteger(EXTRA_ATTEMPTS);
     private final AtomicBoolean extendedInUse = new AtomicBoolean();
     private volatile Duration usualTimeout = MIN_TIMEOUT;
     private volatile Duration extendedTimeout;
@@ -41,13 +51,17 @@ final class AdaptiveConnectTimeout {
         return maxTimeout;
     }
 
-    /** The attempt must itself enforce the timeout that it is given. */
+    /** The attempt must itself enforce the timeout that it is given. An extra one that is not made completes empty. */
     <T> Mono<T> runAttempt(Choice choice, Function<Duration, Mono<T>> attempt) {
         return switch (choice) {
             case EXTENDED_IF_FREE -> runAttemptWithChosenTimeout(attempt);
             case EXTENDED -> runAttemptWithExtendedTimeout(attempt);
-            case USUAL -> Mono.defer(() -> attempt.apply(usualTimeout));
+            case EXTRA -> Mono.defer(() -> tryTakeExtraAttempt() ? attempt.apply(usualTimeout) : Mono.empty());
         };
+    }
+
+    private boolean tryTakeExtraAttempt() {
+        return extraAttemptsLeft.getAndUpdate(left -> Math.max(0, left - 1)) > 0;
     }
 
     <T> Mono<T> runAttemptWithChosenTimeout(Function<Duration, Mono<T>> attempt) {
@@ -74,6 +88,7 @@ final class AdaptiveConnectTimeout {
      */
     void adaptToLatency(Duration handshake, Duration roundTrip) {
         Duration needed = Collections.min(List.of(handshake, roundTrip.multipliedBy(HANDSHAKE_ROUND_TRIPS)));
+        extraAttemptsLeft.set(handshake.minus(needed).compareTo(QUEUEING_DELAY) < 0 ? EXTRA_ATTEMPTS : 0);
         usualTimeout = clamp(needed.multipliedBy(2));
         extendedTimeout = clamp(usualTimeout.multipliedBy(EXTENSION_FACTOR));
     }

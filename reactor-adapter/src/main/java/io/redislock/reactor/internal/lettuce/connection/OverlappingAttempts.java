@@ -4,7 +4,6 @@ import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicBoolean;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
@@ -32,15 +31,14 @@ public final class OverlappingAttempts {
     /** Repeats the attempt, whatever its outcome, until the result is disposed of, which cancels those under way. */
     static Disposable repeat(Mono<?> attempt, Duration firstPause, TimeSource time) {
         return time.delayInShortSteps(firstPause)
-                .concatWith(Mono.defer(() -> time.delayInShortSteps(randomInterval())).repeat())
+                .concatWith(Mono.defer(() -> time.delayInShortSteps(randomInterval(time))).repeat())
                 .onBackpressureDrop()
                 .flatMap(tick -> attempt.onErrorComplete().then(), MAX_CONCURRENT_ATTEMPTS)
                 .subscribe();
     }
 
-    private static Duration randomInterval() {
-        return Duration.ofMillis(
-                ThreadLocalRandom.current().nextLong(MIN_INTERVAL.toMillis(), MAX_INTERVAL.toMillis()));
+    private static Duration randomInterval(TimeSource time) {
+        return Duration.ofMillis(time.random().nextLong(MIN_INTERVAL.toMillis(), MAX_INTERVAL.toMillis()));
     }
 
     /**

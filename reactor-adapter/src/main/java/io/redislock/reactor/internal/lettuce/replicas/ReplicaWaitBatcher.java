@@ -5,6 +5,7 @@ import io.lettuce.core.RedisCommandExecutionException;
 import io.lettuce.core.RedisException;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
+import io.redislock.reactor.internal.lettuce.connection.ConnectFailures;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.SocketSession;
 import io.redislock.reactor.internal.lettuce.replicas.WaitCommandConnection.WaitResult;
@@ -20,7 +21,6 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.LinkedHashSet;
 import java.util.List;
-import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -202,7 +202,7 @@ final class ReplicaWaitBatcher {
             scheduleWithBackoff(failures, () -> sendMarkerAndAwaitReplicas(0, false));
             return;
         }
-        timeoutMessage = noAcknowledgmentMessage(Objects.toString(failure.getMessage(), failure.toString()));
+        timeoutMessage = noAcknowledgmentMessage(ConnectFailures.describe(failure));
         RedisErrorKind kind = failure instanceof RedisCommandExecutionException ? RedisErrorKind.of(failure)
                 : RedisErrorKind.OTHER;
         if (kind.isServerNotWritable() || redirected && kind == RedisErrorKind.MOVED) {

@@ -35,4 +35,17 @@ class AdaptiveConnectTimeoutTest {
 
         assertThat(timeout.runAttemptWithChosenTimeout(Mono::just).block()).hasMillis(expected);
     }
+
+    @ParameterizedTest
+    @CsvSource({"5, 1, 12", "2100, 700, 12", "3000, 1, 0"})
+    void extraAttemptsFollowAPromptOrDistantHandshakeButNotAQueuedOne(long handshake, long roundTrip, long expected) {
+        Mono<Long> made = timeout.runAttempt(AdaptiveConnectTimeout.Choice.EXTRA, Mono::just).repeat(100).count();
+        assertThat(made.block()).isEqualTo(12);
+        assertThat(made.block()).isZero();
+        timeout.adaptToLatency(Duration.ofMillis(5), Duration.ofMillis(1));
+
+        timeout.adaptToLatency(Duration.ofMillis(handshake), Duration.ofMillis(roundTrip));
+
+        assertThat(made.block()).isEqualTo(expected);
+    }
 }
