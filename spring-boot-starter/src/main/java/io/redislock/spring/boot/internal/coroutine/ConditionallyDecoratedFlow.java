@@ -35,7 +35,7 @@ public record ConditionallyDecoratedFlow(Flow<?> original, Flow<?> decorated, Pr
         Flow<?> original = (Flow<?>) flow;
         Flux<Object> decorated =
                 Flux.defer(() ->
-                        operator.apply(FlowFluxConverter.toFlux(() -> original, EmptyCoroutineContext.INSTANCE)));
+                        operator.apply(FlowFluxConverter.toFlux(() -> original, PromptCancelDispatcher.INSTANCE)));
         return new ConditionallyDecoratedFlow(original,
                 FlowFluxConverter.restoreNulls(FlowFluxConverter.toFlowCancelledAtOnce(decorated)), condition,
                 EmptyCoroutineContext.INSTANCE);

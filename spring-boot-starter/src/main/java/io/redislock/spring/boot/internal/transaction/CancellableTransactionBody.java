@@ -17,6 +17,7 @@ final class CancellableTransactionBody {
     private final Sinks.Empty<Void> subscribeReturned = Sinks.empty();
     private final WorkTracker tracker = new WorkTracker();
     private volatile boolean cancelled;
+    private volatile boolean started;
     private volatile boolean unfinished;
 
     /** If the cancel has already happened, the method is not called at all. */
@@ -25,6 +26,7 @@ final class CancellableTransactionBody {
             subscribeReturned.tryEmitEmpty();
             return Flux.empty();
         }
+        started = true;
         unfinished = true;
         return emitFatalErrorsAsSignals(method)
                 .doOnTerminate(() -> unfinished = cancelled)
@@ -76,9 +78,8 @@ final class CancellableTransactionBody {
         return cancelled;
     }
 
-    /** Runs the action at once if the body has been cancelled already. */
-    void doOnCancel(Runnable action) {
-        cancellation.asMono().subscribe(null, null, action);
+    boolean hasStarted() {
+        return started;
     }
 
     /** Returns true while the body runs, and for good if it was cancelled while it ran. */

@@ -15,6 +15,7 @@ import org.reactivestreams.Publisher;
 import org.springframework.aop.ProxyMethodInvocation;
 import org.springframework.core.KotlinDetector;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.util.ClassUtils;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
@@ -82,7 +83,8 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
                 return transaction;
             }
             resultTypeUnderLock = type;
-            return GuardedTransaction.holdLockUntilTransactionEnds(transaction, method, scope,
+            return GuardedTransaction.holdLockUntilTransactionEnds(transaction,
+                    () -> ClassUtils.getQualifiedMethodName(method), scope,
                     methodIsLocked ? scope.whenCancelIgnored() : Mono.never());
         }
     }

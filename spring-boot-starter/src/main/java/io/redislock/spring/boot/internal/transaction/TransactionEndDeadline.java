@@ -3,17 +3,16 @@ package io.redislock.spring.boot.internal.transaction;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.LockProtectingWork;
-import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Supplier;
 
 import io.redislock.LocalHold;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.work.WorkScope;
 import org.springframework.transaction.reactive.TransactionSynchronization;
-import org.springframework.util.ClassUtils;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
@@ -28,15 +27,15 @@ final class TransactionEndDeadline implements TransactionSynchronization {
 
     private final Disposable.Swap timer = Disposables.swap();
     private final AtomicReference<LocalHold.Stage> stage = new AtomicReference<>(LocalHold.Stage.WORK);
-    private final Method method;
+    private final Supplier<String> name;
     private final String key;
     private final Duration expiry;
     private final TimeSource time;
     private final Runnable abandon;
 
-    TransactionEndDeadline(Method method, WorkScope scope, Runnable abandon) {
+    TransactionEndDeadline(Supplier<String> name, WorkScope scope, Runnable abandon) {
         LockProtectingWork lock = scope.protectingLock();
-        this.method = method;
+        this.name = name;
         this.key = lock == null ? "" : lock.key();
         this.expiry = scope.expiryOptionOfLastLock();
         this.time = scope.time();
@@ -91,7 +90,7 @@ final class TransactionEndDeadline implements TransactionSynchronization {
 
     private void warnOverdue(String step, String consequence) {
         LOG.warn("The transaction of {} under the lock {} has not {} within {} ms. {} Check the database and its "
-                + "connection pool.", ClassUtils.getQualifiedMethodName(method), WireText.shown(key), step,
+                + "connection pool.", name.get(), WireText.shown(key), step,
                 expiry.toMillis(), consequence);
     }
 }
