@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.transactions;
 
+import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -12,12 +13,12 @@ record OperatorBookings(ReactiveRedisLocks locks, TransactionalOperator transact
     // snippet: operator
     Mono<Void> runInTransaction(String key, Mono<Void> writes) {
         return locks.withLock(key, locks.defaults().finishOnCancel(),
-                lock -> transactions.transactional(writes.then(failIfLost(lock))).cache());
+                lock -> transactions.transactional(writes.then(failUnlessHeld(lock))).cache());
     }
 
-    static Mono<Void> failIfLost(RedisLock lock) {
-        return Mono.defer(() -> Mono.justOrEmpty(lock.loss()))
-                .flatMap(loss -> Mono.error(new LockLostException(lock.key(), loss)));
+    static Mono<Void> failUnlessHeld(RedisLock lock) {
+        return Mono.defer(() -> lock.isAcquired() ? Mono.empty()
+                : Mono.error(new LockLostException(lock.key(), lock.loss().orElse(LockLoss.EXPIRED))));
     }
     // end
 }

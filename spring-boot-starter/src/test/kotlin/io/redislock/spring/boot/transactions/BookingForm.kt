@@ -16,6 +16,9 @@ import org.reactivestreams.Publisher
 import org.springframework.r2dbc.core.DatabaseClient
 import org.springframework.transaction.reactive.TransactionSynchronization
 import org.springframework.transaction.reactive.TransactionSynchronizationManager
+import org.springframework.transaction.reactive.TransactionalOperator
+import org.springframework.transaction.reactive.executeAndAwait
+import org.springframework.transaction.reactive.transactional
 import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
 import reactor.core.scheduler.Schedulers
@@ -61,12 +64,21 @@ internal enum class BookingForm(
         locks.whileLeaderAsFlow(key) { flow { if (isFirstTerm()) emit(awaitPauseThenTransaction()) } }.asFlux()
     }),
 
-    OPERATOR(book = { OperatorBookings(locks, service.transactions).runInTransaction(key, pause.then(write)) }),
+    OPERATOR(book = { locks.withLock(key) { operator.transactional(pause.then(write)) } }),
+    OPERATOR_FINISHING(book = { locks.withLock(key, finishing) { operator.transactional(pause.then(write)) } }),
+    OPERATOR_AFTER_PAUSE(book = { locks.withLockMany(key) { pause.thenMany(operator.execute { write }) } }),
     EXECUTE_AND_AWAIT(book = {
-        mono {
-            AwaitedBookings(locks, service.transactions).runInTransaction(key) { pause.then(write).awaitSingleOrNull() }
-        }
+        mono { locks.withLockAndAwait(key, finishing) { operator.executeAndAwait { awaitPauseThenWrite() } } }
     }),
+    TRANSACTIONAL_FLOW(book = {
+        locks.withLockAsFlow(key) { flow { emit(awaitPauseThenWrite()) }.transactional(operator) }.asFlux()
+    }),
+
+    // The following forms check the lock themselves. That is needed only if the operator is no bean.
+    CHECKED_BEAN(book = { OperatorBookings(locks, operator).runInTransaction(key, pause.then(write)) }),
+    CHECKED_BEAN_IN_COROUTINE(book = { mono { bookWithCheck(operator) } }),
+    CHECKED_OPERATOR(book = { OperatorBookings(locks, unseenOperator).runInTransaction(key, pause.then(write)) }),
+    CHECKED_OPERATOR_IN_COROUTINE(book = { mono { bookWithCheck(unseenOperator) } }),
 
     CANCEL_HANDLER(audits = true, book = { locks.withLock(key) { afterCancel(service.required(audit)) } }),
     CANCEL_HANDLER_ON_OTHER_THREAD(audits = true, book = {
@@ -97,6 +109,9 @@ internal class Booking(val service: BookingService, database: DatabaseClient, va
     val locks = service.locks
     val renewed = locks.defaults().autoRenew(Duration.ofMinutes(10))
     val longLease = locks.defaults().expiry(Duration.ofMinutes(10))
+    val finishing = locks.defaults().finishOnCancel()
+    val operator = service.transactions
+    val unseenOperator = TransactionalOperator.create(service.manager)
     val write = insert(database, key, "stale")
     val audit = insert(database, key, "audit")
     val pauseThenTransaction: Mono<Any> = pause.then(service.required(write)).cast(Any::class.java)
@@ -106,6 +121,19 @@ internal class Booking(val service: BookingService, database: DatabaseClient, va
     suspend fun awaitPauseThenTransaction() {
         pause.awaitSingleOrNull()
         service.requiredAndAwait(write)
+    }
+
+    suspend fun awaitPauseThenWrite() {
+        pause.then(write).awaitSingleOrNull()
+    }
+
+    suspend fun bookWithCheck(transactions: TransactionalOperator) = locks.withLockAndAwait(key, finishing) { lock ->
+        withContext(NonCancellable) {
+            transactions.executeAndAwait {
+                awaitPauseThenWrite()
+                OperatorBookings.failUnlessHeld(lock).awaitSingleOrNull()
+            }
+        }
     }
 
     suspend fun bookAndFinallyAudit() {

@@ -1,18 +1,14 @@
 package io.redislock.spring.boot.transactions
 
-import io.redislock.LockLostException
 import io.redislock.reactor.ReactiveRedisLocks
-import io.redislock.reactor.withLockAndAwait
 import io.redislock.spring.boot.Locked
-import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.flow
 import kotlinx.coroutines.reactor.awaitSingleOrNull
-import kotlinx.coroutines.withContext
+import org.springframework.transaction.ReactiveTransactionManager
 import org.springframework.transaction.annotation.Propagation
 import org.springframework.transaction.annotation.Transactional
 import org.springframework.transaction.reactive.TransactionalOperator
-import org.springframework.transaction.reactive.executeAndAwait
 import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
 
@@ -20,6 +16,7 @@ import reactor.core.publisher.Mono
 internal open class BookingService(
     open val locks: ReactiveRedisLocks,
     open val transactions: TransactionalOperator,
+    open val manager: ReactiveTransactionManager,
 ) {
     @Locked("#key")
     @Transactional
@@ -81,19 +78,4 @@ internal open class BookingService(
 
     @Transactional(readOnly = true)
     open fun readOnly(work: Mono<*>): Mono<*> = work
-}
-
-/** The manual's recipe for a transaction that the starter does not see. */
-internal class AwaitedBookings(private val locks: ReactiveRedisLocks, private val transactions: TransactionalOperator) {
-    // snippet: execute-and-await
-    suspend fun runInTransaction(key: String, writes: suspend () -> Unit) =
-        locks.withLockAndAwait(key, locks.defaults().finishOnCancel()) { lock ->
-            withContext(NonCancellable) {
-                transactions.executeAndAwait {
-                    writes()
-                    lock.loss().ifPresent { throw LockLostException(lock.key(), it) }
-                }
-            }
-        }
-    // end
 }

@@ -14,7 +14,7 @@ internal enum class CallTreeLimit {
      */
     STREAM_BESIDE_OTHER_WORK,
 
-    /** With an application's own locks bean, only `@Transactional` under a lock waits for finishing work. */
+    /** With an application's own locks bean, only a transaction under a lock waits for finishing work. */
     OWN_LOCKS_BEAN,
 
     /**
@@ -36,8 +36,7 @@ internal enum class CallTreeLimit {
             val owner = findTransactionOwner(path.dropLast(1)) ?: return null
             val inTransaction = path.dropWhile { it !== owner }
             val underLock = path.any { it is Call && it.lock != null }
-            val isOwnerUnderLock = owner.transaction != Demarcation.OPERATOR &&
-                (path - inTransaction.drop(1).toSet()).any { it is Call && it.lock != null }
+            val isOwnerUnderLock = (path - inTransaction.drop(1).toSet()).any { it is Call && it.lock != null }
             return when {
                 call.transaction == Demarcation.REQUIRES_NEW && !underLock &&
                     (tree.mishap != Mishap.NONE || path.any { it is InParallel || it is Timeout }) ->

@@ -59,7 +59,7 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
         private val beginsTransaction: Boolean = call?.transaction == Demarcation.REQUIRES_NEW ||
             (call?.transaction != null && parent?.owner == null)
         private val owner: Place? = if (beginsTransaction) this else parent?.owner
-        private val isGuarded = call?.transaction != Demarcation.OPERATOR && path.any { it.call?.lock != null }
+        private val isGuarded = path.any { it.call?.lock != null }
         private val isLockLost get() = tree.mishap == Mishap.LOST_LOCK && root.interrupted
         private val isDoomed get() = isLockLost || path.takeWhile { !it.finishing }.any { it.interrupted }
 
@@ -142,12 +142,9 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
             begun.afterCommit = { requireLocksHeld("the commit of $call") }
         }
 
-        /**
-         * A lock that was taken inside the transaction is not on this path: `transactions.md` says to lock first. It
-         * also says that a lock cannot wait for a cancelled `TransactionalOperator`.
-         */
+        /** A lock that was taken inside the transaction is not on this path: `transactions.md` says to lock first. */
         private fun requireLocksHeld(effect: String) = synchronized(this@CallTreeRun) {
-            if (!isLockLost && !(call?.transaction == Demarcation.OPERATOR && isDoomed)) {
+            if (!isLockLost) {
                 path.filter { it.lock?.isAcquired == false }
                     .forEach { violations += "$effect has followed the release of ${it.call}" }
             }

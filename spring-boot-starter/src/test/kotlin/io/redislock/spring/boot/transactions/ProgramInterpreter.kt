@@ -120,10 +120,11 @@ internal class ProgramInterpreter(private val run: ProgramRun) {
 
     private fun operator(call: Action.Invoke): TransactionalOperator? {
         val annotation = call.transaction?.takeIf { it.byOperator }?.kind?.annotation ?: return null
-        return TransactionalOperator.create(
+        val operator = TransactionalOperator.create(
             run.beans.getBean(annotation.value, ReactiveTransactionManager::class.java),
             DefaultTransactionDefinition(annotation.propagation.value()).apply { isReadOnly = annotation.readOnly },
         )
+        return run.beans.autowireCapableBeanFactory.initializeBean(operator, "operator") as TransactionalOperator
     }
 
     private fun mark(call: Action.Invoke, status: ReactiveTransaction) {

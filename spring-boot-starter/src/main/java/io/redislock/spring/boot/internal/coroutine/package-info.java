@@ -1,7 +1,8 @@
 /**
  * Detects when a Kotlin coroutine has really ended, even after a cancel, so that the release of a lock and the rollback
  * of a transaction can wait for it. Read {@link CoroutineEndWatcher} first, which watches the coroutine's job.
- * {@link LockedCoroutineRun} ties a {@code @Locked} function to the coroutine that called it.
+ * {@link SubscribedCoroutines} finds the job behind a {@code TransactionalOperator}. {@link LockedCoroutineRun}
+ * ties a {@code @Locked} function to the coroutine that called it.
  *
  * <p>Kotlin is an optional dependency, so the classes that use it are loaded only for functions that suspend or return
  * a {@code Flow}. A flow is typed as {@code Object} where the calling class must load without Kotlin.

@@ -12,8 +12,8 @@ import reactor.core.publisher.Mono;
 
 /**
  * Makes a transaction wait for its finishing work even if no {@link GuardedTransaction} has put a tracker into the
- * Reactor context: one that began outside any lock, or in a {@code TransactionalOperator}. A transaction has at most
- * one such callback.
+ * Reactor context: one that began outside any lock, or in an operator that is no bean. A transaction has at most one
+ * such callback.
  */
 final class FinishingWorkSynchronization implements TransactionSynchronization, Ordered {
 

@@ -1,0 +1,67 @@
+package io.redislock.spring.boot.internal.coroutine;
+
+import io.redislock.reactor.internal.work.WorkTracker;
+import kotlin.Unit;
+import kotlinx.coroutines.Job;
+import org.jspecify.annotations.Nullable;
+import org.reactivestreams.Publisher;
+import org.reactivestreams.Subscription;
+import reactor.core.Disposable;
+import reactor.core.Scannable;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.MonoSink;
+import reactor.util.context.ContextView;
+
+/**
+ * Makes a rollback wait for the coroutine of {@code executeAndAwait} or {@code Flow.transactional}. Spring has chosen
+ * that coroutine's context before the operator sees it, so it cannot get a {@link CoroutineEndWatcher}. Its job is
+ * taken from the subscription instead. If none is found, the rollback does not wait.
+ */
+public final class SubscribedCoroutines {
+
+    private static final int MAX_STEPS = 100;
+
+    private final ContextView context;
+    private volatile @Nullable Subscription subscription;
+    private volatile @Nullable Job job;
+
+    private SubscribedCoroutines(ContextView context) {
+        this.context = context;
+    }
+
+    /** Subscribe to the result only once. The coroutine is registered before a cancel returns. */
+    public static Flux<Object> trackAfterCancel(Publisher<?> body, ContextView context) {
+        SubscribedCoroutines source = new SubscribedCoroutines(context);
+        return Flux.<Object>from(body)
+                .doOnSubscribe(subscription -> source.subscription = subscription)
+                // A cancel clears the links that lead to the job.
+                .doOnCancel(() -> source.job = findJob(source.subscription))
+                .doFinally(end -> source.registerIfCancelled());
+    }
+
+    /** A job that the cancel has not reached, as behind {@code share()}, may never end. */
+    private void registerIfCancelled() {
+        Job found = job;
+        if (found != null && found.isCancelled()) {
+            Disposable registration = WorkTracker.registerCoroutine(context);
+            found.invokeOnCompletion(cause -> {
+                registration.dispose();
+                return Unit.INSTANCE;
+            });
+        }
+    }
+
+    /** The subscription to a flow is its job. That to {@code mono { }} is a sink, which disposes of the job. */
+    private static @Nullable Job findJob(@Nullable Subscription subscription) {
+        Object source = subscription;
+        try {
+            for (int step = 0; step < MAX_STEPS && source instanceof Scannable link; step++) {
+                source = link instanceof MonoSink<?> sink ? MonoSinkFields.readOnDispose(sink)
+                        : link.scanUnsafe(Scannable.Attr.PARENT);
+            }
+        } catch (RuntimeException ofForeignSubscription) {
+            // The cancel must go on all the same.
+        }
+        return source instanceof Job found ? found : null;
+    }
+}
