@@ -26,13 +26,13 @@ final class RedisUrlParser {
             + "(?:(?<login>[^/?#]*)@)?(?<addresses>[^/?#]*)(?<options>.*)");
     private static final Pattern ADDRESS =
             Pattern.compile("(?<host>[\\w.-]+|\\[[\\p{XDigit}:.]+])(?::(?<port>[1-9]\\d{0,4}))?");
-    /** Lettuce silently ignores other parameters, such as {@code ssl=true}. */
-    private static final String PARAMETER = "(?:(?:db|database)=\\d+|timeout=\\d+(?:[num]s|[smhd])?"
+    /** Lettuce silently ignores other parameters, such as {@code ssl=true}, and {@code db} in capitals. */
+    private static final String PARAMETER = "(?:(?:db|(?i:database))=\\d+|(?i:timeout=\\d+(?:[num]s|[smhd])?)"
             + "|(?i:clientName|libraryName|libraryVersion|verifyPeer|sentinelMasterId)=[^&;#]+)";
     private static final Pattern OPTIONS =
             Pattern.compile("(?:/\\d*)?(?:\\?" + PARAMETER + "(?:[&;]" + PARAMETER + ")*)?(?:#[^/?&=]+)?");
     private static final Pattern PRIMARY_NAME = Pattern.compile("(?i)#.|sentinelMasterId=");
-    private static final Pattern TIMEOUT = Pattern.compile("[?&;]timeout=(\\w+)");
+    private static final Pattern TIMEOUT = Pattern.compile("(?i)[?&;]timeout=(\\w+)");
     private static final Pattern COMMENT = Pattern.compile("\\s#|#\\s");
     private static final int MAX_PORT = 65_535;
 

@@ -17,6 +17,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 
@@ -57,6 +58,21 @@ class RedisUrlParserTest {
 
         assertThat(log).containsOnlyOnce("timeout=5 has no unit").containsOnlyOnce("timeout=60 has no unit")
                 .doesNotContain("secret");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"timeout=5S", "Timeout=5s", "TIMEOUT=5000MS"})
+    @ExtendWith(OutputCaptureExtension.class)
+    void timeoutIsReadInAnyCase(String parameter, CapturedOutput log) {
+        assertThat(parse("redis://h?" + parameter).getTimeout()).isEqualTo(Duration.ofSeconds(5));
+        assertThat(log).doesNotContain("has no unit");
+    }
+
+    @Test
+    @ExtendWith(OutputCaptureExtension.class)
+    void capitalsHideNeitherTheDatabaseNorAMissingUnit(CapturedOutput log) {
+        assertThat(parse("redis://h?Database=2&Timeout=5").getDatabase()).isEqualTo(2);
+        assertThat(log).containsOnlyOnce("timeout=5 has no unit");
     }
 
     @Test
@@ -123,6 +139,8 @@ class RedisUrlParserTest {
             redis://h/secret                 | false | database
             redis://h/99999999999            | false | database
             redis://h?password=secret        | false | parameter
+            redis://h?DB=2                   | false | parameter
+            redis://h?timeout=5sec           | false | parameter
             redis://h?ssl=true               | false | rediss://
             redis://h?verifyPeer=secret      | false | parameter
             rediss://h?verifyPeer=false      | false | verifyPeer (FULL, CA or NONE)
