@@ -7,11 +7,13 @@ import io.redislock.internal.lease.WorkErrorMarker;
 import java.net.URI;
 import java.time.Duration;
 import java.util.List;
+import org.springframework.core.ResolvableType;
 import org.springframework.http.HttpHeaders;
 import org.springframework.http.HttpStatus;
 import org.springframework.http.MediaType;
 import org.springframework.http.ProblemDetail;
 import org.springframework.http.codec.HttpMessageWriter;
+import org.springframework.http.server.reactive.ServerHttpResponse;
 import org.springframework.web.reactive.function.server.ServerResponse;
 import org.springframework.web.reactive.result.view.ViewResolver;
 import org.springframework.web.server.ServerWebExchange;
@@ -79,6 +81,15 @@ final class LockProblems implements WebExceptionHandler {
     }
 
     private Mono<Void> answer(ServerWebExchange exchange, ProblemDetail problem) {
+        if (codecs.messageWriters().stream().noneMatch(writer ->
+                writer.canWrite(ResolvableType.forInstance(problem), MediaType.APPLICATION_PROBLEM_JSON))) {
+            // An encoder such as kotlinx.serialization's writes only the classes that were compiled for it.
+            ServerHttpResponse response = exchange.getResponse();
+            response.setRawStatusCode(problem.getStatus());
+            response.getHeaders().setContentType(null);
+            response.getHeaders().setContentLength(0);
+            return response.setComplete();
+        }
         return ServerResponse.status(problem.getStatus())
                 .contentType(MediaType.APPLICATION_PROBLEM_JSON)
                 .bodyValue(problem)

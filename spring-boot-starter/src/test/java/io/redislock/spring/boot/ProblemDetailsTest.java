@@ -17,6 +17,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
@@ -24,7 +25,9 @@ import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.core.annotation.Order;
+import org.springframework.core.codec.CharSequenceEncoder;
 import org.springframework.http.HttpStatus;
+import org.springframework.http.codec.EncoderHttpMessageWriter;
 import org.springframework.mock.http.server.reactive.MockServerHttpRequest;
 import org.springframework.mock.web.server.MockServerWebExchange;
 import org.springframework.util.ClassUtils;
@@ -153,6 +156,22 @@ class ProblemDetailsTest {
 
         assertThatThrownBy(() -> new LockProblems(List.of()).handle(exchange, FAILURES.get("busy")).block())
                 .isSameAs(FAILURES.get("busy"));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"busy, 409, true", "unavailable, 503, true", "lost, 500, false"})
+    void withoutAnEncoderForProblemsTheAnswerHasNoBody(String failure, int status, boolean retryAfter) {
+        MockServerWebExchange exchange = MockServerWebExchange.from(MockServerHttpRequest.get("/"));
+        exchange.getResponse().getHeaders().setContentLength(7);
+
+        new LockProblems(List.of(new EncoderHttpMessageWriter<>(CharSequenceEncoder.allMimeTypes())))
+                .handle(exchange, FAILURES.get(failure)).block();
+
+        assertThat(exchange.getResponse().isCommitted()).isTrue();
+        assertThat(exchange.getResponse().getStatusCode()).isEqualTo(HttpStatus.valueOf(status));
+        assertThat(exchange.getResponse().getHeaders().getFirst("Retry-After") != null).isEqualTo(retryAfter);
+        assertThat(exchange.getResponse().getHeaders().getContentType()).isNull();
+        assertThat(exchange.getResponse().getHeaders().getContentLength()).isZero();
     }
 
     @Test
