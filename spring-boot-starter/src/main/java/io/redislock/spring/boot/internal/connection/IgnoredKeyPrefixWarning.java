@@ -1,0 +1,42 @@
+package io.redislock.spring.boot.internal.connection;
+
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.spring.boot.internal.advice.MockDetector;
+import java.util.List;
+import org.apache.commons.logging.Log;
+import org.apache.commons.logging.LogFactory;
+import org.jspecify.annotations.Nullable;
+import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+
+/**
+ * Warns at startup if {@code redislock.key-prefix} is set, but the application's own locks bean has replaced the
+ * starter's. A module that adds a bean for its own use thereby moves the locks of all other modules.
+ */
+public record IgnoredKeyPrefixWarning(String keyPrefix, ConfigurableListableBeanFactory beans)
+        implements SmartInitializingSingleton {
+
+    private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
+    /** The class is in an optional dependency. */
+    private static final String IN_MEMORY_LOCKS = "io.redislock.test.InMemoryLocks";
+
+    @Override
+    public void afterSingletonsInstantiated() {
+        if (keyPrefix.isEmpty() || beans.containsLocalBean(LocksLifecycle.BEAN_NAME)) {
+            return;
+        }
+        List<String> own = List.of(beans.getBeanNamesForType(ReactiveRedisLocks.class, true, false));
+        if (!own.isEmpty() && own.stream().map(beans::getSingleton).noneMatch(this::hasPrefixOrIsTestDouble)) {
+            LOG.warn("redislock.key-prefix does not apply, because the application's ReactiveRedisLocks " + own
+                    + " replaces the starter's bean, also for every @Locked method. To keep the starter's bean beside "
+                    + "yours, declare yours with @Bean(defaultCandidate = false). If the replacement is intended, set "
+                    + "the prefix on its builder, and remove the property.");
+        }
+    }
+
+    /** Locks show their prefix only in their text. That of a decorator, or of a lazy bean, is unknown. */
+    private boolean hasPrefixOrIsTestDouble(@Nullable Object locks) {
+        return locks != null && (locks.getClass().getName().equals(IN_MEMORY_LOCKS)
+                || locks.toString().contains("[keyPrefix=" + keyPrefix + ", ") || MockDetector.isMock(locks));
+    }
+}
