@@ -58,7 +58,7 @@ public record LockedAnnotationDeclaration(Method method, Method annotatedMethod,
     }
 
     private List<String> keysWithPositionalArguments() {
-        List<String> names = MethodReflection.parameterNames(annotatedMethod);
+        List<String> names = ParameterNames.of(annotatedMethod).orElse(List.of());
         return normalizedKeyExpressions().stream().map(key -> VARIABLE.matcher(key).replaceAll(variable -> "#"
                 + (variable.group(1) != null ? variable.group(1)
                         : names.contains(variable.group(2)) ? names.indexOf(variable.group(2)) : "$2"))).toList();

@@ -45,6 +45,8 @@ final class LockedKey {
     private static final String OUTSIDE_THE_QUOTES = "Write arguments outside the quotes: 'order:' + #id.";
     private static final String NO_BEANS_OR_PROPERTIES = "Keys cannot use beans or properties. Set "
             + "redislock.key-prefix for a prefix that all keys share, or build the key in code and call withLock.";
+    private static final String NO_NAMES = "Compile with the option -parameters, or write #a0 for the first argument. "
+            + "In Kotlin, the option is -java-parameters, and context parameters are the first arguments.";
 
     private final Method method;
     private final SpelExpression expression;
@@ -70,8 +72,8 @@ final class LockedKey {
         this.method = method;
         this.several = several;
         this.warnings = warnings;
-        this.names = MethodReflection.parameterNames(method);
-        this.annotatedNames = MethodReflection.parameterNames(annotated);
+        this.names = ParameterNames.of(method).orElse(List.of());
+        this.annotatedNames = ParameterNames.of(annotated).orElse(List.of());
         this.positions = positions();
         this.types = typesOf(annotated.getDeclaringClass());
         try {
@@ -244,10 +246,8 @@ final class LockedKey {
 
     private void requireArgument(String name) {
         if (!ALWAYS_KNOWN.contains(name) && !positions.containsKey(name)) {
-            String[] known = MethodReflection.PARAMETER_NAME_DISCOVERER.getParameterNames(method);
-            throw LockedMethod.refused(method, "the method has no argument " + name, known == null
-                    ? "Compile with the option -parameters, or write #a0 for the first argument."
-                    : "Its arguments are: " + String.join(", ", known) + ".", null);
+            throw LockedMethod.refused(method, "the method has no argument " + name, ParameterNames.of(method)
+                    .map(known -> "Its arguments are: " + String.join(", ", known) + ".").orElse(NO_NAMES), null);
         }
         int own = positions.getOrDefault(name, -1);
         int annotated = annotatedNames.indexOf(name);

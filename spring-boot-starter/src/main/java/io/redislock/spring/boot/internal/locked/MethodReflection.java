@@ -10,25 +10,15 @@ import java.util.Set;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
-import org.springframework.core.DefaultParameterNameDiscoverer;
 import org.springframework.core.KotlinDetector;
 import org.springframework.core.KotlinReflectionParameterNameDiscoverer;
-import org.springframework.core.ParameterNameDiscoverer;
 import org.springframework.core.ResolvableType;
 import org.springframework.util.ClassUtils;
 
 /** Reflection helpers that list and compare the methods of a class hierarchy. They do not read annotations. */
 public final class MethodReflection {
 
-    static final ParameterNameDiscoverer PARAMETER_NAME_DISCOVERER = new DefaultParameterNameDiscoverer();
-
     private MethodReflection() {
-    }
-
-    /** Returns an empty list if the class file does not record the names. */
-    static List<String> parameterNames(Method method) {
-        String[] names = PARAMETER_NAME_DISCOVERER.getParameterNames(method);
-        return names == null ? List.of() : Arrays.asList(names);
     }
 
     /**
