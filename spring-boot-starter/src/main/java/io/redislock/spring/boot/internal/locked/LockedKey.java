@@ -96,6 +96,7 @@ final class LockedKey {
         if (variables.isEmpty()) {
             requireQuotes();
         }
+        UnresolvableReferenceFinder.findIn(expression.getAST()).ifPresent(this::refuseReference);
     }
 
     List<String> of(@Nullable Object[] arguments) {
@@ -256,6 +257,13 @@ final class LockedKey {
                     + " of the annotated method",
                     "Write the one that you mean, or give the parameters the same names.");
         }
+    }
+
+    private void refuseReference(SpelNode reference) {
+        throw LockedMethod.refused(method, "the key cannot read " + reference.toStringAST(),
+                reference instanceof BeanReference ? NO_BEANS_OR_PROPERTIES
+                        : "Unlike that of @Cacheable, this key has no root object. It can use arguments (#id or #a0), "
+                                + "text in quotes ('order:') and static members (T(com.acme.Keys).ORDER).", null);
     }
 
     private void warnIfNotMeantLiterally(String literal, boolean readsArgument) {

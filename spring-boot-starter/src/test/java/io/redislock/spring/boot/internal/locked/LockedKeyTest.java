@@ -63,7 +63,8 @@ class LockedKeyTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"'sync:' + @region.name()", "${job.key}", "sync:${job.key}", "#{@region.name()}"})
+    @ValueSource(strings = {"'sync:' + @region.name()", "${job.key}", "sync:${job.key}", "#{@region.name()}",
+        "@region.name() + #id"})
     void keyFromABeanOrPropertyFailsTheStartupWithTheAlternatives(String expression) {
         assertThatThrownBy(() -> key(expression)).isInstanceOf(LocksNotStartedException.class)
                 .hasMessageContainingAll("cannot use beans or properties", "redislock.key-prefix", "withLock")
@@ -71,11 +72,21 @@ class LockedKeyTest {
     }
 
     @Test
-    void keyFromABeanAndAnArgumentFailsTheCallWithTheAlternatives() {
-        LockedKey key = key("@region.name() + #id");
+    void keyThatNeedsABeanForSomeArgumentsFailsThoseCallsWithTheAlternatives() {
+        LockedKey key = key("#id == 7 ? @region.name() : #id");
 
         assertThatIllegalArgumentException().isThrownBy(() -> key.of(new Object[] {7}))
                 .withMessageContainingAll("cannot use beans or properties", "redislock.key-prefix", "withLock");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"#root.targetClass", "#root.targetClass.name + ':' + #id", "#root.args[0]",
+        "#id + #root.getMethodName()", "methodName + ':' + #id", "tenant() + #id", "#this.id", "#root[0]",
+        "'%s:%s'.formatted(#root.methodName, #id)", "#root.methodName ?: #id", "{#id, target.name}",
+        "(#root.methodName + #id).trim()", "#root.args[0] == null ? 'none' : #id"})
+    void keyThatAlwaysReadsTheRootObjectFailsTheStartup(String expression) {
+        assertThatThrownBy(() -> key(expression)).isInstanceOf(LocksNotStartedException.class)
+                .hasMessageContainingAll("Renaming.pay", "no root object", "arguments", "text in quotes", "T(");
     }
 
     static Stream<Arguments> doubtful() {
@@ -144,6 +155,12 @@ class LockedKeyTest {
                 arguments("'order:' + #id", "null,java.lang.Object@1f", "order:null,java.lang.Object@1f"),
                 arguments("'order:' + (#id ?: 'none')", null, "order:none"),
                 arguments("'order:' + #id[0]", List.of(1, 2), "order:1"),
+                arguments("#id ?: #root.methodName", 7, "7"),
+                arguments("#id > 0 ? #id : methodName", 7, "7"),
+                arguments("#root?.methodName ?: #id", 7, "7"),
+                arguments("'order:' + #id[number]", Map.of("number", 7), "order:7"),
+                arguments("'order:' + {number: #id}['number']", 7, "order:7"),
+                arguments("'order:' + #id.^[part > 0].part", List.of(new Composite(7)), "order:7"),
                 arguments("'' + #id", new Composite(7), "Composite[part=7]"),
                 arguments("#id", new UUID(0, 7), "00000000-0000-0000-0000-000000000007"));
     }
