@@ -25,6 +25,7 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
     private final Map<Class<?>, Map<Method, LockedMethod>> classes = new ConcurrentHashMap<>();
     /** Shared by subclasses, so that each warning is logged once. */
     private final Map<LockedAnnotationDeclaration, LockedMethod> methods = new ConcurrentHashMap<>();
+    private final ObjectProvider<ReactiveRedisLocks> locksProvider;
     private final LazyLocksBeanLookup locks;
     private final Environment environment;
     private final BooleanSupplier on;
@@ -32,6 +33,7 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
     /** @param on asked only once a class has a locked method */
     public LockedMethods(ObjectProvider<ReactiveRedisLocks> locks, Environment environment, BooleanSupplier on) {
         this.on = on;
+        this.locksProvider = locks;
         this.locks = new LazyLocksBeanLookup(locks::getObject);
         this.environment = environment;
         setClassFilter(type -> !in(type).isEmpty());
@@ -47,6 +49,11 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
     @Override
     public boolean matches(Method method, Class<?> targetClass) {
         return of(method, targetClass) != null;
+    }
+
+    /** Fails as the lookup of a first call would, but does not keep the bean for that call. */
+    public void lookUpLocks() {
+        locksProvider.getObject();
     }
 
     @Nullable LockedMethod of(Method method, Class<?> targetClass) {
