@@ -45,6 +45,7 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
         }
         Class<?> type = targetClass == null ? method.getDeclaringClass() : targetClass;
         LockedMethod locked = ((LockPlaceholderInterceptor) advice.get(lockIndex)).lockedMethodFor(method, type);
+        locked.onNewProxy();
         advice.replaceAll(next -> next instanceof LockHoldingTransactionInterceptor transaction
                 ? transaction.forLockedMethod(locked::warnOfBlockingTransaction) : next);
         // The lock should enclose the transaction. But it never moves past other advice, because authorization or a
