@@ -73,13 +73,13 @@ class LockedTimingMistakesTest {
     static class Jobs {
 
         @Scheduled(cron = HOURLY)
-        @Locked(value = "'job'", atLeast = "5s")
+        @Locked(value = "'waiting'", atLeast = "5s")
         Mono<Void> waiting() {
             return Mono.empty();
         }
 
         @Scheduled(cron = HOURLY)
-        @Locked(value = "'job'", holdAfter = "5s", skipIfBusy = true, waitAtMost = "10s")
+        @Locked(value = "'patient'", holdAfter = "5s", skipIfBusy = true, waitAtMost = "10s")
         Mono<Void> patient() {
             return Mono.empty();
         }

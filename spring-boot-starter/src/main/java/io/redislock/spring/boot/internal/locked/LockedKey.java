@@ -63,6 +63,8 @@ final class LockedKey {
     /** Whether it has a list of one, as in {@code 'order:' + {#id}}. */
     private final boolean hasBraces;
     private final boolean several;
+    /** What the expression yielded at startup, or nothing if it has variables. */
+    private final List<String> constantKeys;
 
     /**
      * @param several whether a collection or an array stands for its elements, as in {@link Locked#keys()}
@@ -93,10 +95,12 @@ final class LockedKey {
         variables.forEach(this::requireArgument);
         boolean readsArgument = variables.stream().anyMatch(positions::containsKey);
         literals.forEach(literal -> warnIfNotMeantLiterally(literal, readsArgument));
-        if (variables.isEmpty()) {
-            requireQuotes();
-        }
+        this.constantKeys = variables.isEmpty() ? requireQuotes() : List.of();
         UnresolvableReferenceFinder.findIn(expression.getAST()).ifPresent(this::refuseReference);
+    }
+
+    List<String> constantKeys() {
+        return constantKeys;
     }
 
     List<String> of(@Nullable Object[] arguments) {
@@ -296,9 +300,9 @@ final class LockedKey {
     }
 
     /** Without its quotes a constant key is an expression too, of things that do not exist. */
-    private void requireQuotes() {
+    private List<String> requireQuotes() {
         try {
-            evaluate(new Object[method.getParameterCount()]);
+            return evaluate(new Object[method.getParameterCount()]);
         } catch (ExpressionException unquoted) {
             String text = expression.getExpressionString();
             throw LockedMethod.refused(method, "the key cannot be evaluated: " + unquoted.getMessage(),

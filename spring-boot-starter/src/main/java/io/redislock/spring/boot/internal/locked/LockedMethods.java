@@ -25,6 +25,7 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
     private final Map<Class<?>, Map<Method, LockedMethod>> classes = new ConcurrentHashMap<>();
     /** Shared by subclasses, so that each warning is logged once. */
     private final Map<LockedAnnotationDeclaration, LockedMethod> methods = new ConcurrentHashMap<>();
+    private final SharedJobKeyWarning sharedJobKeys = new SharedJobKeyWarning();
     private final ObjectProvider<ReactiveRedisLocks> locksProvider;
     private final LazyLocksBeanLookup locks;
     private final Environment environment;
@@ -54,6 +55,15 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
     /** Fails as the lookup of a first call would, but does not keep the bean for that call. */
     public void lookUpLocks() {
         locksProvider.getObject();
+    }
+
+    public void warnIfJobsShareKey(String beanName, Class<?> targetClass) {
+        for (LockedMethod method : classes.getOrDefault(targetClass, Map.of()).values()) {
+            SharedJobKeyWarning.Job job = method.job();
+            if (job != null) {
+                sharedJobKeys.warnIfKeyIsShared(beanName, job);
+            }
+        }
     }
 
     @Nullable LockedMethod of(Method method, Class<?> targetClass) {

@@ -37,6 +37,21 @@ final class ScheduledJobWarnings {
         return MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY).isPresent(Scheduled.class);
     }
 
+    /** Returns whether the method has a schedule other than the disabled cron. */
+    static boolean hasActiveSchedule(Method method, UnaryOperator<String> placeholders) {
+        try {
+            return findScheduledAnnotations(method)
+                    .anyMatch(schedule -> !placeholders.apply(schedule.cron()).equals(Scheduled.CRON_DISABLED));
+        } catch (IllegalArgumentException unresolved) {
+            // Spring reports the unresolved placeholder itself when it schedules the job.
+            return false;
+        }
+    }
+
+    static Duration minimumHold(LockOptions options) {
+        return Collections.max(List.of(options.holdAtLeast(), options.holdAfter()));
+    }
+
     /**
      * A job is assumed to be meant to run once per trigger if it has a minimum hold ({@code atLeast} or
      * {@code holdAfter}), or if it has a cron expression and no read lock. Other jobs get no warning, because a job
@@ -44,7 +59,7 @@ final class ScheduledJobWarnings {
      */
     static void warnIfOtherInstancesRerun(Method method, boolean skipIfBusy, LockOptions options,
             UnaryOperator<String> placeholders, LockedMethodWarnings warnings) {
-        Duration hold = Collections.max(List.of(options.holdAtLeast(), options.holdAfter()));
+        Duration hold = minimumHold(options);
         boolean waitsForHolder = options.waitAtMost()
                 .map(wait -> !wait.isZero() && (!skipIfBusy || wait.compareTo(hold) >= 0)).orElse(true);
         if (!waitsForHolder || !isScheduled(method)) {

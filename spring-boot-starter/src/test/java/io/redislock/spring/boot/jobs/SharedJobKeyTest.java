@@ -1,0 +1,207 @@
+package io.redislock.spring.boot.jobs;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.redislock.spring.boot.Locked;
+import io.redislock.spring.boot.RedisLockAutoConfiguration;
+import io.redislock.spring.boot.support.FlushedLog;
+import io.redislock.test.InMemoryLocks;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
+import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.Scope;
+import org.springframework.context.annotation.ScopedProxyMode;
+import org.springframework.scheduling.annotation.Scheduled;
+import reactor.core.publisher.Mono;
+
+/** The minimum hold of one job makes another job with the same key skip its runs. */
+@ExtendWith(OutputCaptureExtension.class)
+class SharedJobKeyTest {
+
+    private static final String HOURLY = "0 0 * * * *";
+
+    private final ApplicationContextRunner runner = new ApplicationContextRunner()
+            .withConfiguration(AutoConfigurations.of(RedisLockAutoConfiguration.class))
+            .withBean(InMemoryLocks.class, InMemoryLocks::new);
+
+    @Test
+    void jobOfABaseClassWithTwoBeansIsLogged(CapturedOutput log) {
+        runner.withBean("prices", Prices.class).withBean("stock", Stock.class).run(context ->
+                assertThat(warnings(log)).singleElement().asString()
+                        .contains("prices.run", "stock.run", "\"import\"", "its own key", "\"repeated-job\""));
+    }
+
+    @Test
+    void eachFurtherBeanOfOneClassIsLoggedOnce(CapturedOutput log) {
+        runner.withBean("a", Prices.class).withBean("b", Prices.class).withBean("c", Prices.class).run(context ->
+                assertThat(warnings(log)).satisfiesExactly(
+                        line -> assertThat(line).contains("a.run", "b.run"),
+                        line -> assertThat(line).contains("a.run", "c.run")));
+    }
+
+    @ParameterizedTest
+    @ValueSource(classes = {OtherSpelling.class, AmongKeys.class, WithoutHold.class, InConfiguration.class})
+    void jobWithTheKeyOfAHoldingJobIsLoggedWhicheverComesFirst(Class<?> other, CapturedOutput log) {
+        runner.withBean("prices", Prices.class).withBean("other", other)
+                .run(context -> assertThat(warnings(log)).hasSize(1));
+        runner.withBean("other", other).withBean("prices", Prices.class).run(context -> assertThat(warnings(log))
+                .hasSize(2).allSatisfy(line -> assertThat(line).contains("prices.run", "other.run")));
+    }
+
+    @ParameterizedTest
+    @ValueSource(classes = {OwnKey.class, Disabled.class, NotScheduled.class, Patient.class, Intended.class})
+    void soundNeighborOfAHoldingJobIsNotLogged(Class<?> other, CapturedOutput log) {
+        runner.withBean("prices", Prices.class).withBean("other", other)
+                .run(context -> assertThat(context).hasNotFailed());
+        runner.withBean("other", other).withBean("prices", Prices.class)
+                .run(context -> assertThat(context).hasNotFailed());
+
+        assertThat(warnings(log)).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(classes = {WithoutHold.class, ZeroHold.class, RateLimited.class})
+    void jobsMayShareAKeyThatNeitherKeepsFromTheOther(Class<?> job, CapturedOutput log) {
+        runner.withBean("a", job).withBean("b", job).run(context -> assertThat(context).hasNotFailed());
+
+        assertThat(warnings(log)).isEmpty();
+    }
+
+    @Test
+    void beanThatIsCreatedAgainIsTheSameJob(CapturedOutput log) {
+        runner.withUserConfiguration(Scoped.class).run(context -> {
+            Scoped job = context.getBean(Scoped.class);
+
+            assertThat(job.instance()).isNotSameAs(job.instance());
+            assertThat(warnings(log)).isEmpty();
+        });
+    }
+
+    private static List<String> warnings(CapturedOutput log) {
+        return FlushedLog.read(log).lines().filter(line -> line.contains("@Locked on ")).toList();
+    }
+
+    abstract static class Importer {
+
+        @Scheduled(cron = HOURLY)
+        @Locked(value = "'import'", skipIfBusy = true, atLeast = "30m")
+        Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+
+    static class Prices extends Importer {
+    }
+
+    static class Stock extends Importer {
+    }
+
+    @Configuration
+    static class InConfiguration extends Importer {
+    }
+
+    @Scope(value = "prototype", proxyMode = ScopedProxyMode.TARGET_CLASS)
+    static class Scoped extends Importer {
+
+        Object instance() {
+            return List.of(this);
+        }
+    }
+
+    static class OtherSpelling {
+
+        @Scheduled(fixedDelay = 1000)
+        @Locked(value = "\"im\" + 'port'", skipIfBusy = true, holdAfter = "${pause:5m}")
+        Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+
+    static class AmongKeys {
+
+        @Scheduled(cron = HOURLY)
+        @Locked(keys = {"'export'", "'import'"}, skipIfBusy = true, atLeast = "30m")
+        Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+
+    static class WithoutHold {
+
+        @Scheduled(fixedDelay = 1000)
+        @Locked(value = "'import'", skipIfBusy = true)
+        Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+
+    static class OwnKey extends Importer {
+
+        @Override
+        @Scheduled(cron = HOURLY)
+        @Locked(value = "'export'", skipIfBusy = true, atLeast = "30m")
+        Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+
+    static class Disabled {
+
+        @Scheduled(cron = "${cron:-}")
+        @Locked(value = "'import'", skipIfBusy = true, atLeast = "30m")
+        Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+
+    static class NotScheduled {
+
+        @Locked(value = "'import'", skipIfBusy = true, atLeast = "30m")
+        Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+
+    static class Patient {
+
+        @Scheduled(fixedDelay = 1000)
+        @Locked(value = "'import'", skipIfBusy = true, waitAtMost = "45m")
+        Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+
+    static class Intended {
+
+        @Scheduled(cron = HOURLY)
+        @Locked(value = "'import'", skipIfBusy = true, atLeast = "30m", suppressWarnings = "repeated-job")
+        Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+
+    static class ZeroHold {
+
+        @Scheduled(cron = HOURLY)
+        @Locked(value = "'import'", skipIfBusy = true, atLeast = "${hold:0s}")
+        Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+
+    static class RateLimited {
+
+        @Scheduled(fixedDelay = 1000)
+        @Locked(value = "'import'", skipIfBusy = true, atLeast = "1m", permits = 5)
+        Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+}
