@@ -46,9 +46,9 @@ final class Guide {
         return new Guide(text);
     }
 
-    /** Adds the configuration of docs/separate-redis.md, with this address. */
+    /** Adds the configuration of docs/redis-setup.md, with this address. */
     Guide withLocksOn(String url) throws IOException {
-        String separate = Files.readString(Documentation.topFolder().resolve("docs/separate-redis.md"));
+        String separate = Files.readString(Documentation.topFolder().resolve("docs/redis-setup.md"));
         String configuration = separate.split("\n## Configuration\n")[1].split("\n## ")[0];
         return new Guide(page + replace(configuration, "redis://locks.internal:6379", url));
     }

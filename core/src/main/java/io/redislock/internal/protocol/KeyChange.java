@@ -5,7 +5,7 @@ public final class KeyChange {
 
     /** A sentence without its final full stop. */
     public static final String WARNING = "Changing a lock's key, prefix or server is not safe in a rolling deploy: see "
-            + "docs/separate-redis.md#changing-keys-or-servers of reactive-redis-lock";
+            + "docs/redis-setup.md#changing-keys-or-servers of reactive-redis-lock";
 
     private KeyChange() {
     }
