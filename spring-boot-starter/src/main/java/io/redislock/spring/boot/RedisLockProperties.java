@@ -27,7 +27,8 @@ import reactor.core.scheduler.Schedulers;
  * @param instanceName Name under which other instances see this one as a holder. Unless set, application@host:pid.
  * @param revokeEndpoint Whether DELETE on the redislocks endpoint revokes a lock that this instance holds.
  * @param observeCommands Whether the Redis commands of locks are observed, where Lettuce observes commands.
- * @param closeTimeout How long closing waits for what is under way when the application stops.
+ * @param closeTimeout How long shutdown waits for cancelled work to end and its locks to be released, after the drain
+ * timeout. To let running work finish, set drain-timeout instead.
  * @param drainTimeout How long running work may finish at shutdown before it is cancelled. Unless set, the
  * await-termination period of Spring's tasks, or else zero.
  * @param maxPending How many calls may wait for a lock or for Redis. Unless set, it follows the room in the heap.
