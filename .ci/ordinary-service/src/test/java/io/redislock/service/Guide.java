@@ -49,7 +49,7 @@ final class Guide {
     /** Adds the configuration of docs/redis-setup.md, with this address. */
     Guide withLocksOn(String url) throws IOException {
         String separate = Files.readString(Documentation.topFolder().resolve("docs/redis-setup.md"));
-        String configuration = separate.split("\n## Configuration\n")[1].split("\n## ")[0];
+        String configuration = separate.split("\n## A separate Redis for locks\n")[1].split("\n## ")[0];
         return new Guide(page + replace(configuration, "redis://locks.internal:6379", url));
     }
 
