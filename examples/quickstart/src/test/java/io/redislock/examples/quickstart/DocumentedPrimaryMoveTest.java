@@ -23,6 +23,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -36,7 +37,11 @@ import org.junit.jupiter.api.Test;
 class DocumentedPrimaryMoveTest {
 
     private static final Pattern CODE = Pattern.compile("`([^`]+)`");
+    /** An item of a numbered list, with its indented lines. */
+    private static final Pattern STEP = Pattern.compile("(?m)^\\d+\\. .*(?:\\n +.*)*");
 
+    private final List<String> steps = STEP.matcher(Documentation.section("Moving a primary by hand")).results()
+            .map(MatchResult::group).toList();
     private final List<EmbeddedRedis> started = new ArrayList<>();
     private final EmbeddedRedis old = startServer();
     private final EmbeddedRedis target = startServer();
@@ -113,45 +118,46 @@ class DocumentedPrimaryMoveTest {
     }
 
     private void moveAsDocumented() {
-        run(target, code(1, 0));
-        awaitReply(List.of(target), code(1, 1), code(1, 2));
+        assertThat(steps).as("the documented steps, each of which is run here").hasSize(8);
 
-        run(target, code(2, 0));
-        awaitReply(sentinels, code(2, 1), code(2, 2) + ", 1,");
+        run(target, code(1, "REPLICAOF"));
+        awaitReply(List.of(target), code(1, "INFO"), code(1, "master_link_status"));
+
+        run(target, code(2, "CONFIG SET"));
+        awaitReply(sentinels, code(2, "SENTINEL REPLICAS"), code(2, "slave-priority") + ", 1,");
         sentinels.forEach(sentinel -> run(sentinel, "SENTINEL SET <name> down-after-milliseconds 2000"));
-        awaitReply(sentinels, code(2, 4), code(2, 3) + ", 2000,");
-        sentinels.forEach(sentinel -> run(sentinel, code(2, 5)));
+        awaitReply(sentinels, code(2, "SENTINEL MASTER"), code(2, "down-after") + ", 2000,");
+        sentinels.forEach(sentinel -> run(sentinel, code(2, "SENTINEL SET")));
 
         run(target, "CLIENT PAUSE 1000 WRITE"); // It lags behind the next write.
         application.set("latest", "kept");
-        run(old, code(3, 0));
+        run(old, code(3, "CLIENT PAUSE"));
         Pattern caughtUp = Pattern.compile("(?s)port=%d,state=online,%s=(\\d+),.*%s:\\1\\s"
-                .formatted(target.port(), code(3, 2), code(3, 3)));
-        Await.until("it has caught up", () -> caughtUp.matcher(run(old, code(3, 1))).find());
+                .formatted(target.port(), code(3, "offset"), code(3, "master_repl")));
+        Await.until("it has caught up", () -> caughtUp.matcher(run(old, code(3, "INFO"))).find());
 
         // The operator takes longer than the Sentinels would usually wait.
         assertThat(Await.within(Duration.ofSeconds(6), () -> sentinels.stream().anyMatch(sentinel ->
                 shows(sentinel, "INFO sentinel", "down,address")))).as("the pause is taken for a crash").isFalse();
-        awaitReply(sentinels.subList(0, 1), code(4, 0), "OK");
+        awaitReply(sentinels.subList(0, 1), code(4, "SENTINEL FAILOVER"), "OK");
 
-        awaitReply(sentinels, code(5, 0), ", " + target.port());
-        run(old, code(5, 1));
-        run(old, code(5, 2));
+        awaitReply(sentinels, code(5, "SENTINEL GET-MASTER"), ", " + target.port());
+        allCode(5, "CLIENT KILL").forEach(command -> run(old, command));
         // Left alone, the subscriber would move only when the pause of 30 s ends.
         assertThat(Await.within(Duration.ofSeconds(15), () -> shows(target, "PUBSUB NUMSUB news", "news, 1")))
                 .as("the subscriber has moved").isTrue();
 
-        awaitReply(sentinels, code(6, 0), "port, " + target.port());
-        awaitReply(replicas, code(6, 1), target.port() + "\r\n" + code(6, 2));
+        awaitReply(sentinels, code(6, "SENTINEL MASTER"), "port, " + target.port());
+        awaitReply(replicas, code(6, "INFO"), target.port() + "\r\n" + code(6, "master_link_status"));
         old.kill();
-        sentinels.forEach(sentinel -> run(sentinel, code(6, 3).replace("<noted>", "30000")));
+        sentinels.forEach(sentinel -> run(sentinel, code(6, "SENTINEL SET").replace("<noted>", "30000")));
 
         for (EmbeddedRedis sentinel : sentinels) {
-            run(sentinel, code(7, 0));
-            awaitReply(List.of(sentinel), code(7, 1), "slaves=2,sentinels=3");
+            run(sentinel, code(7, "SENTINEL RESET"));
+            awaitReply(List.of(sentinel), code(7, "INFO"), code(7, "slaves="));
         }
 
-        run(target, code(8, 0));
+        run(target, code(8, "CONFIG SET"));
     }
 
     private long writeWhile(AtomicBoolean moving) {
@@ -163,9 +169,18 @@ class DocumentedPrimaryMoveTest {
         return written[0];
     }
 
-    private static String code(int step, int index) {
-        String text = Documentation.section("Sentinel").split("(?m)^\\d\\. ")[step];
-        return CODE.matcher(text).results().toList().get(index).group(1);
+    /** The step's only code span with this beginning, wherever it stands in the step. */
+    private String code(int step, String beginning) {
+        List<String> found = allCode(step, beginning);
+        assertThat(found).as("the code of step %d that begins with %s", step, beginning).hasSize(1);
+        return found.get(0);
+    }
+
+    private List<String> allCode(int step, String beginning) {
+        List<String> found = CODE.matcher(steps.get(step - 1)).results().map(code -> code.group(1))
+                .filter(code -> code.startsWith(beginning)).distinct().toList();
+        assertThat(found).as("the code of step %d that begins with %s", step, beginning).isNotEmpty();
+        return found;
     }
 
     private void awaitReply(List<EmbeddedRedis> servers, String command, String part) {
