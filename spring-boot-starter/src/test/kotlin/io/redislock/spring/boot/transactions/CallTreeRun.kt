@@ -17,7 +17,7 @@ import reactor.core.scheduler.Schedulers
  * What happens in one run of a tree, and the rules that it must keep.
  *
  * Even plain Spring mishandles a cancel that races with a statement, or with the `BEGIN` of a transaction outside a
- * lock, and `transactions.md` states that limit. So each cancel is announced first, with [Place.interrupt]. The steps
+ * lock, and the manual states that limit. So each cancel is announced first, with [Place.interrupt]. The steps
  * that it will reach are *doomed* from then on, and only wait for it. The cancel is sent when their commands have been
  * answered. Finishing work is not doomed by a cancel from outside, but is by a lost lock.
  *
