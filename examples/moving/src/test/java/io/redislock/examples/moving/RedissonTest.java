@@ -15,6 +15,7 @@ import java.util.stream.Stream;
 import io.lettuce.core.RedisClient;
 import io.redislock.LockLostException;
 import io.redislock.LockNotAcquiredException;
+import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.BlockingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
@@ -159,13 +160,23 @@ class RedissonTest {
     }
 
     private String runOnce(Mono<String> job) {
-        AtomicReference<String> value = new AtomicReference<>();
-        return locks.withLock("job", locks.defaults().noWait().holdAtLeast(Duration.ofHours(1)), lock -> {
-            value.set(lock.value());
-            return job;
-        }).onErrorResume(failure -> value.get() != null,
-                failure -> locks.release("job", value.get()).then(Mono.error(failure))).block(Await.PATIENCE);
+        return hourly(job).block(Await.PATIENCE);
     }
+
+    // snippet: kept-after-success
+    <T> Mono<T> hourly(Mono<T> job) {
+        LockOptions options = locks.defaults().noWait().holdAtLeast(Duration.ofHours(1));
+        return Mono.defer(() -> {
+            AtomicReference<String> owner = new AtomicReference<>(); // stays null if the lock is busy
+            Mono<T> run = locks.withLock("job", options, lock -> {
+                owner.set(lock.value());
+                return job;
+            });
+            return run.onErrorResume(failure -> owner.get() != null,
+                    failure -> locks.release("job", owner.get()).then(Mono.error(failure)));
+        });
+    }
+    // end
 
     @Test
     void cancelledCallsLeaveNoOldLock() {
