@@ -8,7 +8,7 @@
     <version>1</version>
   </parent>
 
-  <!-- The service of docs/ktor.md, and the recipe for grpc-kotlin. -->
+  <!-- The Ktor service and the recipe for grpc-kotlin of README.md. -->
   <artifactId>ktor-grpc</artifactId>
 
   <properties>

@@ -39,7 +39,9 @@ public final class Documentation {
         try (Stream<Path> docs = Files.walk(top.resolve("docs"))) {
             Stream<String> others = Stream.of(
                     "README.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md", "examples/webflux/README.md",
-                    ".ci/ordinary-service/README.md", "reactor-adapter/src/test/README.md");
+                    "consumers/ktor-grpc/README.md", "consumers/quarkus/README.md", "benchmarks/README.md",
+                    ".ci/README.md", ".ci/ordinary-service/README.md", ".ci/releases/UPGRADING.md",
+                    "reactor-adapter/src/test/README.md");
             Stream.concat(others.map(top::resolve), docs)
                     .filter(file -> file.toString().endsWith(".md"))
                     .forEach(page -> pages.put(page, read(page)));
