@@ -3,6 +3,7 @@ package io.redislock.test;
 import static java.time.Duration.ofSeconds;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatNullPointerException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Named.named;
 
 import io.redislock.LockOptions;
@@ -13,6 +14,7 @@ import io.redislock.reactor.RedisLock;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
@@ -99,8 +101,26 @@ class ForwardingLocksTest {
             }
         };
 
-        assertThat(resultOfSecondCaller(decorated)).isEqualTo("second");
+        assertThat(resultOfSecondCaller(new ForwardingLocks(inner) { })).isEqualTo("second");
         assertThat(resultOfSecondCaller(sharing)).isEqualTo("first");
+    }
+
+    @Test
+    void callersOfTheManualsDecoratorShareOneFailingLoad() {
+        ReactiveRedisLocks locks = new NamedByPrefix(inner);
+        LockOptions patient = locks.defaults().waitAtMost(ofSeconds(300));
+        AtomicInteger loads = new AtomicInteger();
+        Sinks.One<String> load = Sinks.one();
+        Mono<String> call = locks.singleFlight(KEY, patient, Mono.empty(), lock -> {
+            loads.incrementAndGet();
+            return load.asMono();
+        });
+        List<CompletableFuture<String>> calls = Stream.generate(call::toFuture).limit(50).toList();
+
+        load.tryEmitError(new IllegalStateException("the source is down"));
+
+        calls.forEach(result -> assertThatThrownBy(result::join).hasRootCauseMessage("the source is down"));
+        assertThat(loads).hasValue(1);
     }
 
     private static String resultOfSecondCaller(ReactiveRedisLocks locks) {
@@ -139,6 +159,12 @@ class ForwardingLocksTest {
         @Override
         public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
             return super.acquireOrFail(key, named(key, options));
+        }
+
+        @Override
+        public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
+                Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
+            return delegate().singleFlight(key, named(key, options), lookup, compute);
         }
 
         private LockOptions named(String key, LockOptions options) {
