@@ -28,10 +28,10 @@ final class FairQueue<T> {
     /** Lets tasks of about equal length alternate, although a debt is paid only when a task ends. */
     static final long TOLERATED_DEBT_NANOS = 5_000_000;
     /** The pool adds threads beside a task that takes longer, so the others do not wait for all of it. */
-    static final long MAX_CHARGE_NANOS = 50_000_000;
+    private static final long MAX_CHARGE_NANOS = 50_000_000;
 
     /** One run of a task, which must be passed to {@link #end} afterwards. */
-    record Turn<T>(T task, boolean overtakes, long startNanos) {
+    record Run<T>(T task, boolean overtakes, long startNanos) {
     }
 
     private final LongSupplier nanoClock;
@@ -49,21 +49,22 @@ final class FairQueue<T> {
         contents.add(caller, task);
     }
 
-    @Nullable Turn<T> poll() {
+    @Nullable Run<T> poll() {
         if (contents == null) {
             return null;
         }
-        Turn<T> next = contents.removeNext();
+        Run<T> next = contents.removeNext();
         if (contents.byAge.isEmpty()) {
             contents = null;
         }
         return next;
     }
 
-    void end(Turn<T> turn) {
+    /** @param threads how many serve the queue. A task holds up only one of them, and is charged for that share. */
+    void end(Run<T> run, int threads) {
         if (contents != null) {
-            long charge = Math.min(nanoClock.getAsLong() - turn.startNanos, MAX_CHARGE_NANOS);
-            contents.debtNanos = Math.max(0, contents.debtNanos + (turn.overtakes ? charge : -charge));
+            long charge = Math.min(nanoClock.getAsLong() - run.startNanos, MAX_CHARGE_NANOS) / threads;
+            contents.debtNanos = Math.max(0, contents.debtNanos + (run.overtakes ? charge : -charge));
         }
     }
 
@@ -95,7 +96,7 @@ final class FairQueue<T> {
         /** Moves to the end only at the next turn, so that it follows the callers that have arrived meanwhile. */
         private @Nullable Burst served;
         private boolean oldestWasOvertaken;
-        /** How much longer the overtaking tasks have run than the oldest ones. */
+        /** How much longer the overtaking tasks have held up the queue than the oldest ones. */
         private long debtNanos;
 
         void add(Caller caller, T task) {
@@ -117,7 +118,7 @@ final class FairQueue<T> {
             return lane;
         }
 
-        Turn<T> removeNext() {
+        Run<T> removeNext() {
             Lane oldest = first(byAge).lane;
             Lane lane = oldestWasOvertaken || debtNanos > TOLERATED_DEBT_NANOS ? oldest : nextInTurn();
             oldestWasOvertaken = lane != oldest;
@@ -128,7 +129,7 @@ final class FairQueue<T> {
             } else {
                 moveToEnd(lane.burst.lanes, lane);
             }
-            return new Turn<>(entry.task, oldestWasOvertaken, nanoClock.getAsLong());
+            return new Run<>(entry.task, oldestWasOvertaken, nanoClock.getAsLong());
         }
 
         private Lane nextInTurn() {

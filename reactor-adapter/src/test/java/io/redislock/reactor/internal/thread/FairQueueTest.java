@@ -16,6 +16,7 @@ import java.util.stream.LongStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.MethodSource;
 
 class FairQueueTest {
@@ -35,6 +36,7 @@ class FairQueueTest {
     private final List<Task> served = new ArrayList<>();
     private int added;
     private long queuedNanos;
+    private int threads = 1;
 
     static LongStream seeds() {
         return LongStream.range(0, 30);
@@ -72,8 +74,10 @@ class FairQueueTest {
         }
     }
 
-    @Test
-    void aTaskThatBlocksSuspendsTheTurnsOnlyBriefly() {
+    @ParameterizedTest
+    @CsvSource({"1, 50", "32, 3"})
+    void aTaskThatBlocksSuspendsTheTurnsOnlyBriefly(int servingThreads, int maxTurns) {
+        threads = servingThreads;
         Caller job = newCaller();
         IntStream.range(0, 1000).forEach(item -> add(job, GAP_NANOS));
         nanos += GAP_NANOS;
@@ -81,7 +85,7 @@ class FairQueueTest {
         add(blocking, Duration.ofMinutes(1).toNanos());
         assertThat(List.of(serve().caller, serve().caller)).contains(blocking);
 
-        assertThat(turnsOfANewRequest()).isLessThanOrEqualTo((int) (FairQueue.MAX_CHARGE_NANOS / GAP_NANOS));
+        assertThat(turnsOfANewRequest()).isLessThanOrEqualTo(maxTurns);
     }
 
     @Test
@@ -191,11 +195,11 @@ class FairQueueTest {
     }
 
     private Task serve() {
-        FairQueue.Turn<Task> turn = queue.poll();
-        nanos += turn.task().nanos;
-        queuedNanos -= turn.task().nanos;
-        queue.end(turn);
-        served.add(turn.task());
-        return turn.task();
+        FairQueue.Run<Task> run = queue.poll();
+        nanos += run.task().nanos;
+        queuedNanos -= run.task().nanos;
+        queue.end(run, threads);
+        served.add(run.task());
+        return run.task();
     }
 }
