@@ -5,7 +5,6 @@ import io.redislock.reactor.internal.time.TimeSource;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
@@ -31,7 +30,9 @@ import reactor.core.publisher.Mono;
  * <ul>
  * <li>The work can begin a transaction on another thread meanwhile, which looks like a clean-up. It is rolled back if
  *     the cancel then reaches it.
- * <li>So is a transaction under a closed lock, whose body may have ended halfway because it has seen the loss.
+ * <li>So is a transaction under a closed lock, whose body may have ended halfway because it has seen the loss. If it
+ *     began before the cancel, it waits for the whole limit, since {@code block()} and {@code asFlow()} pass a cancel
+ *     on only after that has returned.
  * <li>A failed check waits so that the work ends as after any other loss, and its error handlers do not run in place of
  *     its clean-up.
  * </ul>
@@ -75,14 +76,23 @@ public final class LeaseCheck {
         return locks;
     }
 
-    /** Subscribe to this when the body has ended, while a cancel can still roll the transaction back. */
-    public Mono<Void> awaitCancelInTransit() {
-        return Mono.defer(() -> {
-            List<Mono<Void>> cancels = Stream.concat(waived.stream().filter(EnclosingLock::wasCancelled),
-                    required.stream().filter(lock -> lock.scope.isKeptAfterClose()))
-                    .map(EnclosingLock::whenCancelReturned).toList();
-            return cancels.isEmpty() ? Mono.empty() : limit(Mono.when(cancels));
-        });
+    /**
+     * Call this when the body has ended, while a cancel can still roll the transaction back. Returns {@code null} if
+     * there is nothing to wait for.
+     */
+    public @Nullable Mono<Void> awaitCancelInTransit() {
+        List<Mono<Void>> cancels = new ArrayList<>(0);
+        for (EnclosingLock lock : waived) {
+            if (lock.wasCancelled) {
+                cancels.add(lock.whenCancelReturned());
+            }
+        }
+        for (EnclosingLock lock : required) {
+            if (lock.scope.isKeptAfterClose()) {
+                cancels.add(lock.wasCancelled ? lock.whenCancelReturned() : Mono.never());
+            }
+        }
+        return cancels.isEmpty() ? null : limit(Mono.when(cancels));
     }
 
     /** Reads the clock when it is called. The result fails with a {@link LockLostException} if a lock has lapsed. */

@@ -72,6 +72,11 @@ public final class WorkTracker {
                 entry.work != null && entry.work.scope().isRunning() && !entry.trackers.contains(inner));
     }
 
+    /** Whether {@link #awaitBeforeCommit} would complete at once. */
+    public boolean isIdle() {
+        return entries.isEmpty() && !hadCancelledWork;
+    }
+
     public Mono<Void> awaitCoroutines() {
         return await(entry -> entry.work == null);
     }
@@ -87,7 +92,7 @@ public final class WorkTracker {
      */
     public Mono<Void> awaitBeforeCommit() {
         return Mono.deferContextual(context -> {
-            if (entries.isEmpty() && !hadCancelledWork) {
+            if (isIdle()) {
                 return Mono.empty();
             }
             WorkScope scope = WorkScope.current(context);

@@ -6,6 +6,7 @@ import io.redislock.reactor.withLockAndAwait
 import io.redislock.testsupport.Await
 import java.time.Duration
 import java.util.concurrent.CompletableFuture
+import java.util.concurrent.TimeUnit
 import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.reactor.mono
 import kotlinx.coroutines.withContext
@@ -20,6 +21,7 @@ import org.springframework.transaction.reactive.TransactionSynchronizationManage
 import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
 import reactor.core.publisher.Sinks
+import reactor.core.scheduler.Schedulers
 
 /** Closing ends a lease, but keeps its key until the transactions under it have ended. */
 internal class CommitAtShutdownTest {
@@ -129,6 +131,22 @@ internal class CommitAtShutdownTest {
             val firstHalf = recordOutcome().then(audit).doOnSuccess { locks.close().subscribe() }
             service.required(firstHalf.then(Mono.defer { if (lock.isAcquired) write else Mono.empty() }))
         }.subscribe({}, {})
+
+        assertRolledBack()
+    }
+
+    @Test
+    fun bodyThatEndsHalfwayRollsBackIfTheCancelIsPassedOnLate() = fixture.booking {
+        val cancelReturned = Sinks.empty<Void>()
+        val firstHalf = recordOutcome().then(audit).doOnSuccess { begun.complete(Unit) }
+        val late = Schedulers.fromExecutor { cancel ->
+            Schedulers.parallel().schedule(cancelReturned::tryEmitEmpty, 20, TimeUnit.MILLISECONDS)
+            Schedulers.parallel().schedule(cancel, 100, TimeUnit.MILLISECONDS)
+        }
+        locks.withLock(key) { service.required(firstHalf.then(cancelReturned.asMono())).cancelOn(late) }
+            .subscribe({}, {})
+
+        closeOnceBegun()
 
         assertRolledBack()
     }

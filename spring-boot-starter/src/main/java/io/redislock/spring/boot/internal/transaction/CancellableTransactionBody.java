@@ -57,7 +57,11 @@ final class CancellableTransactionBody {
     Mono<Void> awaitStopped(boolean joined) {
         Mono<Void> work = tracker.awaitBeforeRollback();
         return subscribeReturned.asMono()
-                .then(joined ? work.takeUntilOther(cancellation.asMono()).then(tracker.awaitCoroutines()) : work);
+                .then(joined ? awaitUnlessCancelled(work).then(tracker.awaitCoroutines()) : work);
+    }
+
+    Mono<Void> awaitUnlessCancelled(Mono<Void> wait) {
+        return wait.takeUntilOther(cancellation.asMono());
     }
 
     /** See {@link WorkTracker#awaitBeforeCommit}. */
