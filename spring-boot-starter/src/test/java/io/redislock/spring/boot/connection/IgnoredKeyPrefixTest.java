@@ -46,7 +46,15 @@ class IgnoredKeyPrefixTest {
                 .run(context -> assertThat(context).hasNotFailed());
 
         assertThat(FlushedLog.read(log).lines().filter(line -> line.contains(WARNING))).singleElement().asString()
-                .contains("billingLocks", "@Bean(defaultCandidate = false)");
+                .contains("billingLocks", "@Bean(defaultCandidate = false)", "#changing-keys-or-servers");
+    }
+
+    @Test
+    void primaryBeanDecides(CapturedOutput log) {
+        assertStarts(prefixed.withBean("shopLocks", ReactiveRedisLocks.class, () -> locks("shop:")).withBean(
+                "billingLocks", ReactiveRedisLocks.class, () -> locks("billing:"), bean -> bean.setPrimary(true)));
+
+        assertThat(FlushedLog.read(log)).contains(WARNING, "[billingLocks]");
     }
 
     @Test
@@ -82,6 +90,8 @@ class IgnoredKeyPrefixTest {
     @Test
     void childOfAContextWithTheStartersLocksIsNotLogged(CapturedOutput log) {
         prefixed.run(parent -> assertStarts(prefixed.withParent(parent)));
+        prefixed.run(parent -> assertStarts(prefixed.withParent(parent).withBean(ReactiveRedisLocks.class,
+                () -> locks("billing:"), bean -> ((AbstractBeanDefinition) bean).setDefaultCandidate(false))));
 
         assertThat(FlushedLog.read(log)).doesNotContain(WARNING);
     }

@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.internal.connection;
 
+import io.redislock.internal.protocol.KeyChange;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.internal.advice.MockDetector;
 import java.util.List;
@@ -22,16 +23,23 @@ public record IgnoredKeyPrefixWarning(String keyPrefix, ConfigurableListableBean
 
     @Override
     public void afterSingletonsInstantiated() {
-        if (keyPrefix.isEmpty() || beans.containsLocalBean(LocksLifecycle.BEAN_NAME)) {
+        if (keyPrefix.isEmpty() || beans.containsBean(LocksLifecycle.BEAN_NAME)) {
             return;
         }
         List<String> own = List.of(beans.getBeanNamesForType(ReactiveRedisLocks.class, true, false));
+        List<String> primary = own.stream().filter(this::isPrimary).toList();
+        own = primary.isEmpty() ? own : primary;
         if (!own.isEmpty() && own.stream().map(beans::getSingleton).noneMatch(this::hasPrefixOrIsTestDouble)) {
             LOG.warn("redislock.key-prefix does not apply, because the application's ReactiveRedisLocks " + own
                     + " replaces the starter's bean, also for every @Locked method. To keep the starter's bean beside "
                     + "yours, declare yours with @Bean(defaultCandidate = false). If the replacement is intended, set "
-                    + "the prefix on its builder, and remove the property.");
+                    + "the prefix on its builder from a property of your own, and remove this one. "
+                    + KeyChange.WARNING + ".");
         }
+    }
+
+    private boolean isPrimary(String name) {
+        return beans.containsBeanDefinition(name) && beans.getBeanDefinition(name).isPrimary();
     }
 
     /** Locks show their prefix only in their text. That of a decorator, or of a lazy bean, is unknown. */

@@ -44,7 +44,7 @@ final class SharedJobKeyWarning {
             addAndFindRival(key, name, job).ifPresent(rival -> job.warnings().warnUnlessSuppressed(
                     LockedMethodWarnings.REPEATED_JOB,
                     "the jobs " + rival + " and " + name + " both have the key " + WireText.shown(key)
-                            + ", so the minimum hold of one makes the other skip its runs",
+                            + ", so the minimum hold of one skips the runs of the other that fall within it",
                     "Give each job its own key: for an inherited job, override the method in each class, with "
                             + "@Scheduled and @Locked. " + KeyChange.WARNING + "."));
         }
