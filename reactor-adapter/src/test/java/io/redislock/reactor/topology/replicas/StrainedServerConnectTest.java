@@ -66,7 +66,7 @@ class StrainedServerConnectTest {
     private static long countWorking(List<ReactiveRedisLocks> fleet) {
         LockOptions options = LockOptions.defaults().replicas(1);
         return Flux.fromIterable(fleet)
-                .flatMap(locks -> Mono.defer(() -> locks.withLock(Replicas.freshKey(), options, Mono::just))
+                .flatMap(locks -> locks.withLock(Replicas.freshKey(), options, Mono::just)
                         .retryWhen(Retry.fixedDelay(Long.MAX_VALUE, Duration.ofMillis(200))))
                 .take(Duration.ofSeconds(90)).count().block();
     }
