@@ -1,13 +1,12 @@
 package io.redislock.reactor
 
-import io.redislock.LockLoss
 import io.redislock.LockLostException
 import io.redislock.RedisLockException
-import io.redislock.internal.lease.WorkErrorMarker
 import io.redislock.reactor.internal.composed.LeaderElection
 import io.redislock.reactor.internal.work.GuardedWork
 import io.redislock.reactor.internal.work.SingleLockGuard
 import io.redislock.reactor.internal.work.WorkEnd
+import io.redislock.reactor.internal.work.WorkProtocol
 import io.redislock.reactor.internal.work.WorkScope
 import kotlin.coroutines.ContinuationInterceptor
 import kotlin.coroutines.CoroutineContext
@@ -28,7 +27,7 @@ import reactor.core.publisher.Mono
 import reactor.core.publisher.Sinks
 
 /**
- * Runs a suspending block under a lock, as `withLock` does with a publisher. It is not `withLock` around `mono { }`:
+ * Acquires a lock, and takes a suspending block through the [WorkProtocol]. It is not `withLock` around `mono { }`:
  * that would be no child of the caller, and a cancel would release the lock while the block still cleans up.
  *
  * ```
@@ -50,37 +49,40 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
     block: suspend CoroutineScope.(RedisLock) -> T,
 ): T {
     val caller = currentCoroutineContext()
-    val hasTurns = caller.hasTurns() // here, because nothing may fail between the block and the release
+    // This is decided here, because nothing may fail between the block and the release.
+    val success = if (caller.hasTurns()) WorkEnd.ON_ALL_THREADS else WorkEnd.ON_THIS_THREAD
     val scope = WorkScope(caller.reactor())
     val lock = checkNotNull(contextWrite(scope::contextForAcquisition).awaitLock()) { "busy is an error here" }
-    val ended = Sinks.empty<Unit>()
-    scope.begin(SingleLockGuard(lock)) { ended.tryEmitEmpty() }
+    val steps = WorkProtocol(scope, SingleLockGuard(lock), caller.reactor())
+    val released = Sinks.empty<Unit>()
+    steps.begin { failure -> if (failure == null) released.tryEmitEmpty() else released.tryEmitError(failure) }
     val running = scope.deferRelease { lock.loss().isPresent || (!finishOnCancel && caller[Job]?.isCancelled == true) }
     val outcome =
         runCatching {
-            scope.markLocksInUse()
             withReactorContext(scope.contextForWork(caller.reactor())) {
-                if (finishOnCancel) despiteCancel(lock, scope, block) else whileHeld(lock, scope, Flux.empty(), block)
+                if (finishOnCancel) {
+                    despiteCancel(lock, scope) { whileHeld(steps, scope, scope.enclosingLockLosses()) { block(lock) } }
+                } else {
+                    whileHeld(steps, scope, Flux.empty()) { block(lock) }
+                }
             }
-        }.onFailure(WorkErrorMarker::markAsFromWork)
+        }
     running.dispose()
-    scope.exitAndReleaseIfLast()
-    try {
-        val release =
-            when {
-                scope.isRunning -> lock.releaseAfter(ended.asMono())
-                outcome.isFailure -> lock.release()
-                hasTurns -> WorkEnd.ON_ALL_THREADS.followedBy(lock.release())
-                else -> WorkEnd.ON_THIS_THREAD.followedBy(lock.release())
+    val ofBlock = outcome.exceptionOrNull()
+    val ofLock =
+        runCatching {
+            steps.end(if (ofBlock != null) null else success)
+            if (scope.isRunning) { // A hold may never end, so a loss ends the wait. The release still follows.
+                steps.watch { loss -> released.tryEmitError(loss) }
             }
-        release.awaitDespiteCancel()
-    } catch (other: Throwable) { // from another implementation of RedisLock: this one's release never fails
-        throw outcome.exceptionOrNull()?.apply { addSuppressed(other) } ?: other.also(WorkErrorMarker::markAsFromWork)
+            released.asMono().awaitDespiteCancel()
+        }.exceptionOrNull()
+    if (ofLock != null && ofLock !is LockLostException) { // from another implementation of RedisLock
+        ofBlock?.addSuppressed(ofLock)
     }
-    val result = outcome.getOrThrow()
-    warnIfUnawaited(result, original, lock)
-    GuardedWork.lossOf(lock)?.let { throw it }
-    return result
+    outcome.onSuccess { warnIfUnawaited(it, original, lock) }
+    steps.chooseFailure(ofBlock, ofLock)?.let { throw it }
+    return outcome.getOrThrow()
 }
 
 /** Runs the block once elected. Returns the next term after a loss, and `null` when the candidacy is over. */
@@ -106,21 +108,16 @@ internal suspend fun LeaderElection.ElectAndLeadCycle.serve(
 private fun CancellationException.abortsFlow(): Boolean =
     javaClass.name == "kotlinx.coroutines.flow.internal.AbortFlowException"
 
-/** A hold may never end, so a loss ends the caller's wait. The release still follows: `cache` passes no cancel on. */
-private fun RedisLock.releaseAfter(holds: Mono<Unit>): Mono<Boolean> =
-    holds.then(release()).cache().or(lost().map { false }.switchIfEmpty(Mono.never()))
-
 /** Shields the block from a cancel. The loss of an enclosing lock would arrive as one, so it is watched directly. */
 private suspend fun <T> despiteCancel(
     lock: RedisLock,
     scope: WorkScope,
-    block: suspend CoroutineScope.(RedisLock) -> T,
+    block: suspend () -> T,
 ): T {
     val caller = currentCoroutineContext()
     scope.trackAsFinishingWork(caller.reactor()) { !caller.isActive }
     caller.ensureActive() // an earlier cancel may have released the enclosing locks, or ended a transaction
-    val outcome =
-        runCatching { withContext(NonCancellable) { whileHeld(lock, scope, scope.enclosingLockLosses(), block) } }
+    val outcome = runCatching { withContext(NonCancellable) { block() } }
     if (!caller.isActive) {
         outcome.onFailure { GuardedWork.logUnawaited(lock, it) }
         caller.ensureActive()
@@ -146,10 +143,10 @@ internal suspend fun Mono<RedisLock>.awaitLock(): RedisLock? =
  * that a block that computes on the caller's only thread notices it too.
  */
 private suspend fun <T> whileHeld(
-    lock: RedisLock,
+    steps: WorkProtocol,
     scope: WorkScope,
     otherLosses: Flux<LockLostException>,
-    block: suspend CoroutineScope.(RedisLock) -> T,
+    block: suspend CoroutineScope.() -> T,
 ): T =
     coroutineScope {
         val watch = Job(coroutineContext.job)
@@ -163,23 +160,14 @@ private suspend fun <T> whileHeld(
                         watch.completeExceptionally(failure)
                     }
                 }
-                watching.add(lock.lost().subscribe({ end(LockLostException(lock.key(), it, lock.isRevoked)) }, ::end))
+                watching.add(steps.markInUseAndWatch(::end))
                 watching.add(otherLosses.subscribe(::end, ::end))
                 ensureActive()
-                lock.requireHeld()
-                block(lock)
+                steps.requireHeld()
+                block()
             }
         } finally {
             watching.dispose()
             watch.complete()
         }
     }
-
-/** The block must not begin after the lease has ended: the dispatcher may have run it late. */
-@JvmSynthetic
-internal fun RedisLock.requireHeld() {
-    if (!isAcquired) {
-        throw LockLostException(key(), loss().orElse(null) ?: LockLoss.EXPIRED, isRevoked)
-    }
-}
-

@@ -6,6 +6,8 @@ import io.redislock.LockOptions
 import io.redislock.reactor.internal.composed.LeaderElection
 import io.redislock.reactor.internal.composed.MultiKeyAcquisition
 import io.redislock.reactor.internal.flight.detachedMono
+import io.redislock.reactor.internal.work.SingleLockGuard
+import io.redislock.reactor.internal.work.WorkProtocol
 import io.redislock.reactor.internal.work.WorkScope
 import java.time.Duration
 import kotlinx.coroutines.CoroutineScope
@@ -233,7 +235,7 @@ public suspend fun <T> ReactiveRedisLocks.singleFlightAndAwait(
     val value =
         singleFlight(key, options, detachedMono(caller) { lookup() }) { lock ->
             detachedMono(caller) {
-                lock.requireHeld()
+                WorkProtocol.requireHeld(SingleLockGuard(lock))
                 coroutineScope { compute(lock) }.also { warnIfUnawaited(it, compute, lock) }
             }
         }.awaitValue()

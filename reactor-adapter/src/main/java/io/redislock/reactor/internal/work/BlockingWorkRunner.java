@@ -86,8 +86,11 @@ final class BlockingWorkRunner<T> {
         Disposable hold = scope.deferRelease(() -> cancelled || lock.loss().isPresent());
         T value = null;
         Throwable failure = null;
+        boolean called = false;
         try {
-            if (tryRegisterThread() && lock.isAcquired()) {
+            if (tryRegisterThread()) {
+                WorkProtocol.requireHeld(new SingleLockGuard(lock));
+                called = true;
                 value = BlockingWorkThreadMarker.callWithThreadMarked(scope, scheduler, nestingLevel,
                         sink.contextView(), () -> function.call(lock));
             }
@@ -100,7 +103,7 @@ final class BlockingWorkRunner<T> {
             sink.success(value);
         } else if (awaited) {
             sink.error(failure);
-        } else if (!(Exceptions.unwrap(failure) instanceof InterruptedException)) {
+        } else if (called && !(Exceptions.unwrap(failure) instanceof InterruptedException)) {
             GuardedWork.logUnawaited(lock, failure);
         }
     }

@@ -1,8 +1,6 @@
 package io.redislock.reactor.internal.work;
 
 import io.redislock.LockOptions;
-import io.redislock.internal.lease.WorkErrorMarker;
-import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.thread.CallingThread;
 import io.redislock.reactor.internal.thread.EventLoopBudget;
@@ -18,7 +16,8 @@ import reactor.core.scheduler.Schedulers;
 import reactor.util.context.Context;
 
 /**
- * One call of {@code BlockingLocks}. Its thread waits for the lock, calls the function, and waits for the release.
+ * One call of {@code BlockingLocks}. Its thread waits for the lock, takes the function through the
+ * {@link WorkProtocol}, and waits for the release.
  *
  * <p>The function is not part of any pipeline, so a decorator can neither move it to another thread nor repeat it.
  * The waits use semaphores, because a thread of a {@code ForkJoinPool} that waits for a {@code CompletableFuture} runs
@@ -41,7 +40,6 @@ public final class CallingThreadWork<T extends @Nullable Object> {
     private final Context context = captureContext();
     private final WorkScope scope = new WorkScope(context);
     private final Semaphore releasedOrLost = new Semaphore(0);
-    private volatile boolean succeeded;
     /** A loss, or an error of a decorated lock. */
     private volatile @Nullable Throwable lockFailure;
     private @Nullable Result<T> result;
@@ -81,49 +79,49 @@ public final class CallingThreadWork<T extends @Nullable Object> {
     private T acquireCallAndRelease(Function<Executor, Mono<RedisLock>> acquisition, LockOptions options) {
         SingleLockGuard lock =
                 new SingleLockGuard(AwaitedLock.acquire(acquisition, scope.contextForAcquisition(context)));
-        scope.begin(lock, () -> release(lock));
+        WorkProtocol steps = new WorkProtocol(scope, lock, context);
+        steps.begin(this::stopWaiting);
+        WorkEnd succeeded = null;
         try {
             if (options.isFinishOnCancel()) {
                 scope.markFinishOnCancel();
             }
-            callUntilLost(lock);
-            succeeded = failure == null;
+            callUntilLost(steps, lock);
+            succeeded = failure == null ? WorkEnd.ON_ALL_THREADS : null;
         } finally {
-            scope.exitAndReleaseIfLast();
+            steps.end(succeeded);
         }
         releasedOrLost.acquireUninterruptibly();
-        Throwable thrown = failure == null ? lockFailure : failure;
+        Throwable thrown = steps.chooseFailure(failure, lockFailure);
         if (thrown != null) {
-            WorkErrorMarker.markAsFromWork(thrown);
             throw CallingThreadWork.<RuntimeException>rethrow(thrown);
         }
         return Objects.requireNonNull(result, "called").value();
     }
 
-    private void callUntilLost(SingleLockGuard lock) {
+    private void callUntilLost(WorkProtocol steps, SingleLockGuard lock) {
         Disposable running = scope.deferRelease(() -> lock.loss().isPresent());
         FunctionInterrupter interrupter = FunctionInterrupter.begin();
+        boolean called = false;
         try {
-            scope.markLocksInUse();
-            lock.lost().<Throwable>map(lock::createLossError).onErrorResume(Mono::just).subscribe(loss -> {
+            steps.markInUseAndWatch(loss -> {
                 stopWaiting(loss);
                 scope.cancelWork(interrupter::interrupt);
             });
-            if (lock.isAcquired()) {
-                result = callWithThreadMarked(lock.handle());
-            } else if (lock.loss().isEmpty()) {
-                throw new IllegalStateException(
-                        "The lock " + WireText.shown(lock.key()) + " was released before its work could begin");
-            }
+            steps.requireHeld();
+            called = true;
+            result = callWithThreadMarked(lock.handle());
         } catch (Throwable thrown) {
             failure = thrown;
         } finally {
             interrupter.end();
             running.dispose();
         }
-        // The function may have noticed a loss that is not announced yet.
-        Throwable loss = lock.errorIfLost();
-        failure = combine(failure, loss == null ? lockFailure : loss);
+        if (called) {
+            // The function may have noticed a loss that is not announced yet.
+            Throwable loss = lock.errorIfLost();
+            failure = combine(failure, loss == null ? lockFailure : loss);
+        }
     }
 
     private @Nullable Result<T> callWithThreadMarked(RedisLock lock) throws Exception {
@@ -141,6 +139,7 @@ public final class CallingThreadWork<T extends @Nullable Object> {
         });
     }
 
+    /** After a loss, the function's exception is probably its reaction to the interrupt. */
     private static @Nullable Throwable combine(@Nullable Throwable ofFunction, @Nullable Throwable loss) {
         if (ofFunction == null || loss == null) {
             return ofFunction == null ? loss : ofFunction;
@@ -150,12 +149,6 @@ public final class CallingThreadWork<T extends @Nullable Object> {
         }
         loss.addSuppressed(ofFunction);
         return loss;
-    }
-
-    private void release(SingleLockGuard lock) {
-        Mono<Boolean> release = Mono.defer(lock::release);
-        (succeeded ? WorkEnd.ON_ALL_THREADS.followedBy(release) : release)
-                .subscribe(null, this::stopWaiting, () -> stopWaiting(lock.errorIfLost()), context);
     }
 
     private void stopWaiting(@Nullable Throwable error) {

@@ -6,7 +6,6 @@ import io.redislock.reactor.LockCallable;
 import io.redislock.reactor.RedisLock;
 import java.util.Objects;
 import java.util.function.Function;
-import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
@@ -59,11 +58,6 @@ public final class GuardedWork {
         });
         return one(marked, options,
                 lock -> Mono.<T>create(sink -> new BlockingWorkRunner<>(lock, call, sink).start()));
-    }
-
-    /** See {@link LockProtectingWork#errorIfLost}. */
-    public static @Nullable LockLostException lossOf(RedisLock lock) {
-        return new SingleLockGuard(lock).errorIfLost();
     }
 
     /** Logs an error that has no caller left to go to. */

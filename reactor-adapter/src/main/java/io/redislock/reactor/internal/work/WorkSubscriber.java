@@ -1,7 +1,6 @@
 package io.redislock.reactor.internal.work;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.redislock.internal.lease.WorkErrorMarker;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.util.Objects;
@@ -17,8 +16,8 @@ import reactor.core.publisher.Operators;
 import reactor.util.context.Context;
 
 /**
- * One subscription to a {@link GuardedWorkOperator}. It acquires the lock, runs the work, releases the lock, and then
- * signals the outcome.
+ * One subscription to a {@link GuardedWorkOperator}. It acquires the lock, and takes a publisher through the
+ * {@link WorkProtocol}.
  *
  * <p>The work may run synchronously inside {@code subscribe}, {@code request} or {@code cancel}, and the lock must stay
  * held until that method returns. The {@link WorkScope} therefore counts each of them as running work.
@@ -53,20 +52,18 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
     @GuardedBy("this")
     private long requested;
     // These two fields are set under the monitor when the lock arrives, and never change afterwards. Code that reads
-    // them without it runs after the acquisition's signal, or has seen the lock under the monitor.
-    private @Nullable LockProtectingWork lock;
+    // them without it runs after the acquisition's signal, or has seen the protocol under the monitor.
+    private @Nullable WorkProtocol protocol;
     private boolean finishOnCancel;
     private volatile boolean cancelled;
     /** Whether the work has ended or was aborted, so that its further signals are ignored. */
     private volatile boolean outcomeSettled;
     @GuardedBy("this")
     private boolean signalled;
-    // These three fields are set once, under the monitor, together with outcomeSettled. They are read only after that,
+    // These two fields are set once, under the monitor, together with outcomeSettled. They are read only after that,
     // or if no lock was acquired, so reading them needs no monitor.
     private @Nullable T value;
     private @Nullable Throwable error;
-    /** The thread on which the work has succeeded; {@code null} if the work is running, has failed or was aborted. */
-    private @Nullable Thread completedOn;
 
     /**
      * Creates the subscriber.
@@ -90,13 +87,14 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
     }
 
     private void startWork(L acquired, LockProtectingWork guard) {
+        WorkProtocol steps = new WorkProtocol(scope, guard, currentContext());
         boolean wanted;
         synchronized (this) {
-            lock = guard;
+            protocol = steps;
             finishOnCancel |= guard.shouldFinishOnCancel();
             acquisitionSubscription = null;
             wanted = !cancelled;
-            scope.begin(guard, this::releaseAndSignalOutcome);
+            steps.begin(this::signalOutcomeOnce);
             if (finishOnCancel) {
                 scope.markFinishOnCancel();
                 scope.trackAsFinishingWork(currentContext(), () -> cancelled);
@@ -107,24 +105,19 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
             return;
         }
         runCountedAsRunningWork(() -> {
-            scope.markLocksInUse();
-            // Subscribe before the work is called. Otherwise a subscriber to lost() inside the work would be notified
-            // first, and could delay the work's cancellation.
-            guard.lost().subscribe(loss -> abortWorkAndSignalLoss(requireProtectingLock().createLossError(loss)),
-                    this::abortWorkAndSignalLoss);
+            steps.markInUseAndWatch(this::abortWorkAndSignalLoss);
             Flux.<T>defer(() -> createWorkPublisher(acquired)).contextWrite(scope::contextForWork).subscribe(this);
         });
     }
 
-    private LockProtectingWork requireProtectingLock() {
-        return Objects.requireNonNull(lock, "acquired");
+    private WorkProtocol requireProtocol() {
+        return Objects.requireNonNull(protocol, "acquired");
     }
 
     private Flux<T> createWorkPublisher(L acquired) {
-        return !requireProtectingLock().isAcquired() ? Flux.empty()
-                : Flux.from(Objects.requireNonNull(work.apply(acquired),
-                        () -> "the work under the lock " + WireText.shown(requireProtectingLock().key())
-                                + " returned null instead of a publisher"));
+        requireProtocol().requireHeld();
+        return Flux.from(Objects.requireNonNull(work.apply(acquired), () -> "the work under the lock "
+                + WireText.shown(requireProtocol().lock().key()) + " returned null instead of a publisher"));
     }
 
     private void runCountedAsRunningWork(Runnable call) {
@@ -167,7 +160,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
             }
             cancelled = true;
             scope.setSubscriber(null);
-            held = lock;
+            held = protocol == null ? null : protocol.lock();
             waiting = acquisitionSubscription;
         }
         if (waiting != null) {
@@ -200,8 +193,8 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
     public void onNext(T next) {
         if (!singleValued && !outcomeSettled && !cancelled) {
             actual.onNext(next);
-        } else if (singleValued && trySettleOutcome(next, null, Thread.currentThread())) {
-            scope.exitAndReleaseIfLast();
+        } else if (singleValued && trySettleOutcome(next, null)) {
+            requireProtocol().end(WorkEnd.ON_THIS_THREAD);
         } else {
             Operators.onDiscard(next, currentContext());
         }
@@ -213,15 +206,15 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
      */
     @Override
     public void onError(Throwable failure) {
-        if (trySettleOutcome(null, failure, null)) {
-            scope.exitAndReleaseIfLast();
+        if (trySettleOutcome(null, failure)) {
+            requireProtocol().end(null);
         }
     }
 
     @Override
     public void onComplete() {
-        if (!outcomeSettled && trySettleOutcome(null, null, Thread.currentThread())) {
-            scope.exitAndReleaseIfLast();
+        if (!outcomeSettled && trySettleOutcome(null, null)) {
+            requireProtocol().end(WorkEnd.ON_THIS_THREAD);
         }
     }
 
@@ -236,14 +229,12 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
         return key == Attr.ACTUAL ? actual : null;
     }
 
-    private synchronized boolean trySettleOutcome(@Nullable T result, @Nullable Throwable failure,
-            @Nullable Thread completing) {
+    private synchronized boolean trySettleOutcome(@Nullable T result, @Nullable Throwable failure) {
         if (outcomeSettled) {
             return false;
         }
         value = result;
         error = failure;
-        completedOn = completing;
         outcomeSettled = true;
         return true;
     }
@@ -251,7 +242,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
     /** Returns false if the work had already ended or been aborted. */
     private boolean tryAbortWork(@Nullable Throwable reason) {
         scope.deferReleaseOfEnclosingLocks();
-        if (!trySettleOutcome(null, reason, null)) {
+        if (!trySettleOutcome(null, reason)) {
             return false;
         }
         scope.cancelWork(() -> {
@@ -260,7 +251,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
                 runCountedAsRunningWork(upstream::cancel);
             }
         });
-        scope.exitAndReleaseIfLast();
+        requireProtocol().end(null);
         return true;
     }
 
@@ -273,17 +264,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
         }
     }
 
-    private void releaseAndSignalOutcome() {
-        LockProtectingWork held = requireProtectingLock();
-        Mono<Boolean> release = held.release();
-        (completedOn == Thread.currentThread() ? WorkEnd.ON_THIS_THREAD.followedBy(release) : release)
-                .subscribe(null, this::signalOutcomeOnce, () -> signalOutcomeOnce(held.errorIfLost()),
-                        currentContext());
-    }
-
-    /**
-     * An error from acquiring, losing or releasing the lock replaces the work's result, but not the work's own error.
-     */
+    /** @param lockFailure an error from acquiring, losing or releasing the lock */
     private void signalOutcomeOnce(@Nullable Throwable lockFailure) {
         synchronized (this) {
             if (signalled) {
@@ -292,18 +273,16 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
             signalled = true;
             scope.setSubscriber(null);
         }
-        Throwable failure = error == null ? lockFailure : error;
+        WorkProtocol steps = protocol;
+        Throwable failure = steps == null ? lockFailure : steps.chooseFailure(error, lockFailure);
         if (cancelled || failure != null) {
             Operators.onDiscard(value, currentContext());
         }
         if (cancelled) {
-            if (finishOnCancel && lock != null && error != null) {
-                logFailureAfterCancel(lock.key(), error);
+            if (finishOnCancel && steps != null && error != null) {
+                logFailureAfterCancel(steps.lock().key(), error);
             }
         } else if (failure != null) {
-            if (lock != null) {
-                WorkErrorMarker.markAsFromWork(failure);
-            }
             actual.onError(failure);
         } else {
             if (value != null) {
@@ -351,7 +330,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
 
         @Override
         public void onComplete() {
-            if (lock == null) {
+            if (protocol == null) {
                 signalOutcomeOnce(null);
             }
         }

@@ -1,0 +1,117 @@
+package io.redislock.reactor.internal.work;
+
+import io.redislock.LockLostException;
+import io.redislock.internal.lease.WorkErrorMarker;
+import io.redislock.internal.protocol.WireText;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
+
+/**
+ * The steps from the grant of a lock to the outcome of its call, which are the same for a publisher
+ * ({@link WorkSubscriber}), a function on the caller's thread ({@link CallingThreadWork}) and a coroutine
+ * ({@code LockedBlock.kt}). Those classes only know how to run their kind of work, how to stop it, and how to wait.
+ *
+ * <ol>
+ * <li>{@link #begin} opens the {@link WorkScope}. From then on, {@link #end} must follow, whatever happens.
+ * <li>{@link #markInUseAndWatch} and {@link #requireHeld} precede the work.
+ * <li>{@link #end} follows it. The lock is released as soon as the scope is empty.
+ * <li>{@link #chooseFailure} decides what the caller gets.
+ * </ol>
+ *
+ * <p>An instance is created only at the grant, because the default limit on pending calls depends on their size.
+ */
+public final class WorkProtocol {
+
+    private final WorkScope scope;
+    private final LockProtectingWork lock;
+    private final Context caller;
+    // These two fields need not be volatile, because they matter only to the thread that wrote them.
+    private @Nullable Thread endedOn;
+    private @Nullable WorkEnd success;
+
+    public WorkProtocol(WorkScope scope, LockProtectingWork lock, Context caller) {
+        this.scope = scope;
+        this.lock = lock;
+        this.caller = caller;
+    }
+
+    LockProtectingWork lock() {
+        return lock;
+    }
+
+    /**
+     * Runs none of the application's code, so a monitor may be held.
+     *
+     * @param onReleased called after the release, with the loss of the lock, the error of a decorator's release, or
+     *     {@code null}
+     */
+    public void begin(Consumer<@Nullable Throwable> onReleased) {
+        scope.begin(lock, () -> release(onReleased));
+    }
+
+    /**
+     * Call this before the work. Otherwise a subscriber to {@code lost()} inside the work would be notified first, and
+     * could delay the work's cancellation.
+     */
+    public Disposable markInUseAndWatch(Consumer<Throwable> onLoss) {
+        scope.markLocksInUse();
+        return watch(onLoss);
+    }
+
+    /** @param onLoss gets a {@link LockLostException}, or the error of a decorator's {@code lost()} */
+    public Disposable watch(Consumer<Throwable> onLoss) {
+        return lock.lost().subscribe(loss -> onLoss.accept(lock.createLossError(loss)), onLoss);
+    }
+
+    /** Call this on the thread that runs the work, which a scheduler or a dispatcher may have started late. */
+    public void requireHeld() {
+        requireHeld(lock);
+    }
+
+    /**
+     * @throws LockLostException if the lock is lost
+     * @throws IllegalStateException if it was released, as by a decorator
+     */
+    public static void requireHeld(LockProtectingWork lock) {
+        if (!lock.isAcquired()) {
+            LockLostException loss = lock.errorIfLost();
+            throw loss != null ? loss : new IllegalStateException(
+                    "The lock " + WireText.shown(lock.key()) + " was released before its work could begin");
+        }
+    }
+
+    /**
+     * @param succeeded {@code null} if the work has failed or was stopped. It may then still be in the middle of a
+     *     step, so its lease is not handed off.
+     */
+    public void end(@Nullable WorkEnd succeeded) {
+        endedOn = Thread.currentThread();
+        success = succeeded;
+        scope.exitAndReleaseIfLast();
+        if (succeeded != null) {
+            success = WorkEnd.ON_THIS_THREAD; // If the release is still to come, an activity has outlasted the work.
+        }
+    }
+
+    private void release(Consumer<@Nullable Throwable> onReleased) {
+        Mono<Boolean> release = Mono.defer(lock::release);
+        WorkEnd end = endedOn == Thread.currentThread() ? success : null;
+        (end == null ? release : end.followedBy(release))
+                .subscribe(null, onReleased::accept, () -> onReleased.accept(lock.errorIfLost()), caller);
+    }
+
+    /**
+     * A failure of the lock replaces the work's result, but not the work's own failure. Returns {@code null} if the
+     * caller gets the result.
+     */
+    public @Nullable Throwable chooseFailure(@Nullable Throwable ofWork, @Nullable Throwable ofLock) {
+        Throwable failure = ofWork == null ? ofLock : ofWork;
+        if (failure != null) {
+            WorkErrorMarker.markAsFromWork(failure);
+        }
+        return failure;
+    }
+}
