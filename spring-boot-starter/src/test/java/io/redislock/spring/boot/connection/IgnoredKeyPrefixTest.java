@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.mockito.Mockito.mock;
 
 import io.lettuce.core.RedisClient;
+import io.redislock.reactor.ForwardingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.Contexts;
 import io.redislock.spring.boot.Locked;
@@ -74,6 +75,21 @@ class IgnoredKeyPrefixTest {
     void ownBeanThatHasThePrefixOrNeedsNoneIsNotLogged(CapturedOutput log) {
         assertStarts(prefixed.withBean(ReactiveRedisLocks.class, () -> locks("shop:")));
         assertStarts(runner.withBean(ReactiveRedisLocks.class, () -> locks("billing:")));
+
+        assertThat(FlushedLog.read(log)).doesNotContain(WARNING);
+    }
+
+    @Test
+    void lazyBeanThatHasThePrefixIsNotLogged(CapturedOutput log) {
+        prefixed.withBean("shopLocks", ReactiveRedisLocks.class, () -> locks("shop:"), bean -> bean.setLazyInit(true))
+                .run(context -> assertThat(context.getBeanFactory().containsSingleton("shopLocks")).isFalse());
+
+        assertThat(FlushedLog.read(log)).doesNotContain(WARNING);
+    }
+
+    @Test
+    void decoratorOfLocksThatHaveThePrefixIsNotLogged(CapturedOutput log) {
+        assertStarts(prefixed.withBean(ReactiveRedisLocks.class, () -> new ForwardingLocks(locks("shop:")) { }));
 
         assertThat(FlushedLog.read(log)).doesNotContain(WARNING);
     }

@@ -29,7 +29,7 @@ public record IgnoredKeyPrefixWarning(String keyPrefix, ConfigurableListableBean
         List<String> own = List.of(beans.getBeanNamesForType(ReactiveRedisLocks.class, true, false));
         List<String> primary = own.stream().filter(this::isPrimary).toList();
         own = primary.isEmpty() ? own : primary;
-        if (!own.isEmpty() && own.stream().map(beans::getSingleton).noneMatch(this::hasPrefixOrIsTestDouble)) {
+        if (!own.isEmpty() && own.stream().map(beans::getSingleton).allMatch(this::showsAnotherPrefix)) {
             LOG.warn("redislock.key-prefix does not apply, because the application's ReactiveRedisLocks " + own
                     + " replaces the starter's bean, also for every @Locked method. To keep the starter's bean beside "
                     + "yours, declare yours with @Bean(defaultCandidate = false). If the replacement is intended, set "
@@ -42,9 +42,10 @@ public record IgnoredKeyPrefixWarning(String keyPrefix, ConfigurableListableBean
         return beans.containsBeanDefinition(name) && beans.getBeanDefinition(name).isPrimary();
     }
 
-    /** Locks show their prefix only in their text. That of a decorator, or of a lazy bean, is unknown. */
-    private boolean hasPrefixOrIsTestDouble(@Nullable Object locks) {
-        return locks != null && (locks.getClass().getName().equals(IN_MEMORY_LOCKS)
-                || locks.toString().contains("[keyPrefix=" + keyPrefix + ", ") || MockDetector.isMock(locks));
+    /** Locks show their prefix only in their text. A decorator or a lazy bean shows none, and may well be right. */
+    private boolean showsAnotherPrefix(@Nullable Object locks) {
+        return locks != null && !locks.getClass().getName().equals(IN_MEMORY_LOCKS)
+                && locks.toString().contains("[keyPrefix=")
+                && !locks.toString().contains("[keyPrefix=" + keyPrefix + ", ") && !MockDetector.isMock(locks);
     }
 }
