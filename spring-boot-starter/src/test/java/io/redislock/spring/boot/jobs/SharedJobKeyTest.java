@@ -10,6 +10,7 @@ import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
@@ -72,6 +73,25 @@ class SharedJobKeyTest {
         runner.withBean("a", job).withBean("b", job).run(context -> assertThat(context).hasNotFailed());
 
         assertThat(warnings(log)).isEmpty();
+    }
+
+    @ParameterizedTest
+    @CsvSource(delimiter = '|', textBlock = """
+            0 0 3 * * MON     | 0 0 3 * * TUE     | 12h | 0s  | false
+            0 0 3 * * MON-FRI | 0 0 3 * * SAT,SUN | 12h | 0s  | false
+            0 0 3 * * *       | 0 0 15 * * *      | 11h | 0s  | false
+            0 0 3 * * *       | 0 0 4 * * *       | 2h  | 90m | false
+            0 0 3 * * *       | 0 0 0 31 2 *      | 12h | 0s  | false
+            0 0 3 * * MON     | 0 0 3 * * TUE     | 24h | 0s  | true
+            0 0 3 * * *       | 0 0 4 * * *       | 2h  | 30m | true
+            0 0 20 * * SUN    | 0 0 3 * * MON     | 12h | 0s  | true
+            0 0 3 13 * *      | 0 0 3 * * FRI     | 12h | 0s  | true
+            0 * * 2 * *       | 0 * * * * SAT     | 30s | 0s  | true
+            0 0 3 * * *       | 0 0 12 31 12 *    | 12h | 0s  | true
+            """)
+    void schedulesDecide(String first, String second, String hold, String wait, boolean skips, CapturedOutput log) {
+        runner.withPropertyValues("first=" + first, "second=" + second, "hold=" + hold, "wait=" + wait)
+                .withBean(TwoCrons.class).run(context -> assertThat(warnings(log)).hasSize(skips ? 1 : 0));
     }
 
     @Test
@@ -138,6 +158,21 @@ class SharedJobKeyTest {
         @Scheduled(fixedDelay = 1000)
         @Locked(value = "'import'", skipIfBusy = true)
         Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+
+    static class TwoCrons {
+
+        @Scheduled(cron = "${first}")
+        @Locked(value = "'import'", skipIfBusy = true, atLeast = "${hold}", waitAtMost = "${wait}")
+        Mono<Void> first() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = "${second}")
+        @Locked(value = "'import'", skipIfBusy = true, atLeast = "${hold}", waitAtMost = "${wait}")
+        Mono<Void> second() {
             return Mono.empty();
         }
     }

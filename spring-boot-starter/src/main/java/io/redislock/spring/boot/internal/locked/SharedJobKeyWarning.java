@@ -5,6 +5,7 @@ import io.redislock.LockOptions;
 import io.redislock.internal.protocol.KeyChange;
 import io.redislock.internal.protocol.WireText;
 import java.lang.reflect.Method;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -21,12 +22,15 @@ final class SharedJobKeyWarning {
     @GuardedBy("this")
     private final Map<String, Map<String, Job>> jobsByKeyAndName = new HashMap<>();
 
-    record Job(Method method, List<String> keys, boolean skipIfBusy, LockOptions options,
+    record Job(Method method, JobSchedule schedule, List<String> keys, boolean skipIfBusy, LockOptions options,
             LockedMethodWarnings warnings) {
 
         private boolean isSkippedBy(Job other) {
             return skipIfBusy && !(sharesItsLock() && other.sharesItsLock()) && options.waitAtMost()
-                    .filter(wait -> wait.compareTo(ScheduledJobWarnings.minimumHold(other.options)) < 0).isPresent();
+                    .map(ScheduledJobWarnings.minimumHold(other.options)::minus)
+                    .filter(uncovered -> uncovered.compareTo(Duration.ZERO) > 0)
+                    .filter(uncovered -> schedule.follows(other.schedule, uncovered) || schedule.isUnreadable()
+                            || other.schedule.isUnreadable()).isPresent();
         }
 
         private boolean sharesItsLock() {
