@@ -21,6 +21,7 @@ import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.springframework.transaction.reactive.executeAndAwait
 import org.springframework.transaction.reactive.transactional
+import reactor.core.publisher.Flux
 import reactor.core.publisher.Hooks
 import reactor.core.publisher.Mono
 
@@ -94,6 +95,22 @@ internal class OperatorCoroutinesTest {
 
         assertThat(locks.withLock(ledger.key) { Mono.just("next holder") }.block(Await.PATIENCE)).isNotNull()
         other.dispose()
+    }
+
+    @Test
+    fun flowThatWasNeverRequestedDoesNotDelayTheRollback() = LedgerApplication.run {
+        val ledger = Ledger()
+        val begun = CompletableFuture<Unit>()
+        val unrequested = flow { emit(1) }.asFlux().doOnSubscribe { begun.complete(Unit) }
+        val body = ledger.write(1).thenMany(Flux.just(0).concatWith(unrequested))
+        val stream = locks.withLockMany(ledger.key) { operator.transactional(body) }
+        val call = ledger.start(stream.concatMap({ Mono.never<Int>() }, 0))
+        assertThat(begun).succeedsWithin(Await.PATIENCE)
+
+        call.cancel(false)
+
+        assertThat(ledger.committedRows()).isEmpty()
+        assertThat(locks.withLock(ledger.key) { Mono.just("next holder") }.block(Await.PATIENCE)).isNotNull()
     }
 
     private fun assertAllAreRolledBack(stop: LedgerApplication.(Ledger, CompletableFuture<*>) -> Unit) =

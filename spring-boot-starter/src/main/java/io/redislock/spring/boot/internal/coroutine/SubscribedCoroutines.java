@@ -48,6 +48,9 @@ public final class SubscribedCoroutines {
                 registration.dispose();
                 return Unit.INSTANCE;
             });
+            if (found instanceof Subscription flow) {
+                flow.request(1); // A flow's job starts at the first request, and cannot complete before that.
+            }
         }
     }
 
