@@ -67,6 +67,10 @@ public final class WorkTracker {
         return trackers;
     }
 
+    public boolean hasFinishingWork() {
+        return new ArrayList<>(entries).stream().anyMatch(entry -> entry.work != null);
+    }
+
     public boolean hasFinishingWorkOutside(WorkTracker inner) {
         return new ArrayList<>(entries).stream().anyMatch(entry ->
                 entry.work != null && entry.work.scope().isRunning() && !entry.trackers.contains(inner));

@@ -10,7 +10,6 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
@@ -22,21 +21,19 @@ import reactor.core.publisher.Mono;
 @Tag("versions")
 class SilentDatabaseTest extends DeadlineFixture {
 
-    private static final String ABANDONED = "has not begun or rolled back within 77000 ms";
+    private static final String ABANDONED = "has not rolled back within 77000 ms";
 
-    @ParameterizedTest
-    @CsvSource({"begin, begin, release begin rollback", "work, rollback, begin release rollback"})
-    void cancelledTransactionIsAbandonedAndRollsBackLater(
-            String step, String silent, String history, CapturedOutput output) {
+    @Test
+    void cancelledTransactionIsAbandonedAndRollsBackLater(CapturedOutput output) {
         runner().run(context -> {
-            steps.pause(silent);
-            cancelDuring(step, context.getBean(Accounts.class).neverRolledBack(work));
+            steps.pause("rollback");
+            cancelDuring("work", context.getBean(Accounts.class).neverRolledBack(work));
 
             expireUntilReleased();
-            steps.resume(silent);
+            steps.resume("rollback");
 
             Await.until("the rollback", () -> steps.history().contains("rollback"));
-            assertThat(steps.history()).isEqualTo(history);
+            assertThat(steps.history()).isEqualTo("begin release rollback");
             assertThat(FlushedLog.read(output)).containsOnlyOnce(ABANDONED).contains("Accounts.neverRolledBack");
         });
     }

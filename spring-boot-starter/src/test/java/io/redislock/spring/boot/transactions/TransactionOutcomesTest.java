@@ -59,7 +59,6 @@ class TransactionOutcomesTest extends TransactionFixture {
 
     @ParameterizedTest
     @CsvSource({
-        "begin, begin, begin rollback release",
         "work, rollback, begin rollback release",
         "commit, commit, begin work commit release"
     })
@@ -72,6 +71,19 @@ class TransactionOutcomesTest extends TransactionFixture {
 
             assertHeldDuring(pending, context);
             assertThat(steps.historyAtRelease()).isEqualTo(history);
+        });
+    }
+
+    @Test
+    void cancelDuringTheBeginReleasesTheLockAndRollsBackLater() {
+        runner().run(context -> {
+            cancelDuring("begin", context.getBean(Accounts.class).lockedTransaction(work));
+            assertThat(steps.historyAtRelease()).isEqualTo("release");
+
+            steps.resume("begin");
+
+            Await.until("the rollback", () -> steps.history().contains("rollback"));
+            assertThat(steps.history()).isEqualTo("release begin rollback");
         });
     }
 

@@ -56,7 +56,7 @@ internal class Lock(val key: String, val reentrant: Boolean, val annotated: Bool
         (if (reentrant) ", reentrant" else "") + (if (finishOnCancel) ", finishOnCancel" else "") + ")"
 }
 
-internal enum class Demarcation { REQUIRED, REQUIRES_NEW, OPERATOR }
+internal enum class Demarcation { REQUIRED, REQUIRES_NEW, OPERATOR, NESTED, NESTED_OPERATOR }
 
 internal enum class Mishap { NONE, CANCEL, LOST_LOCK }
 

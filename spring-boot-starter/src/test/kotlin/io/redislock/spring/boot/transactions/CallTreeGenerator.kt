@@ -2,14 +2,14 @@ package io.redislock.spring.boot.transactions
 
 import kotlin.random.Random
 
-/** Draws a tree of up to three levels of calls. */
+/** Draws a tree of up to three levels of calls, or one of savepoints. */
 internal class CallTreeGenerator private constructor(private val seed: Long) {
     private val random = Random(seed)
     private var rows = 0
     private var keys = 0
 
     private fun tree(): CallTree {
-        val root = call(levels = 3, heldKeys = emptyList(), isRoot = true)
+        val root = if (seed % 5 == 4L) withSavepoints() else call(levels = 3, heldKeys = emptyList(), isRoot = true)
         val mishaps = listOfNotNull(Mishap.NONE, Mishap.NONE, Mishap.CANCEL, root.lock?.let { Mishap.LOST_LOCK })
         return CallTree(seed, root, mishaps.random(random))
     }
@@ -17,13 +17,33 @@ internal class CallTreeGenerator private constructor(private val seed: Long) {
     private fun call(levels: Int, heldKeys: List<String>, isRoot: Boolean = false): Call {
         val lock = if (chance(if (isRoot) 60 else 70)) lock(heldKeys) else null
         val transaction = when {
-            lock == null -> Demarcation.entries.random(random)
+            lock == null -> listOf(Demarcation.REQUIRED, Demarcation.REQUIRES_NEW, Demarcation.OPERATOR).random(random)
             lock.annotated && chance(if (isRoot) 80 else 30) ->
                 if (chance(70)) Demarcation.REQUIRED else Demarcation.REQUIRES_NEW
             else -> null
         }
         val body = sequence(levels - 1, heldKeys + listOfNotNull(lock?.key), mayBranch = true)
         return Call(Shape.entries.random(random), lock, transaction, body)
+    }
+
+    /**
+     * Savepoints have trees of their own, because plain Spring mishandles them beside parallel branches, behind
+     * `asFlow()`, and after another savepoint's timeout.
+     */
+    private fun withSavepoints(): Call {
+        val shape = Shape.entries.random(random)
+        val first = Timeout(joinedCall(shape, levels = 2, last = if (chance(50)) Fail() else delay()), Write(rows++))
+        val second = joinedCall(shape, levels = random.nextInt(1, 4), last = Hold())
+        val steps = listOf(Write(rows++), first, if (chance(80)) Timeout(second, Write(rows++)) else second)
+        val lock = Lock("k${keys++}", reentrant = false, annotated = true, finishOnCancel = chance(30))
+        return Call(shape, lock, Demarcation.REQUIRED, InSequence(steps + Write(rows++)))
+    }
+
+    private fun joinedCall(caller: Shape, levels: Int, last: Step): Call {
+        val shape = Shape.entries.filter { !it.isStream || !(it.isKotlin || caller.isKotlin) }.random(random)
+        val transaction = listOf(Demarcation.NESTED, Demarcation.NESTED_OPERATOR, Demarcation.REQUIRED).random(random)
+        val inner = if (levels > 1) joinedCall(shape, levels - 1, last) else last
+        return Call(shape, null, transaction, InSequence(listOf(Write(rows++), inner)))
     }
 
     private fun lock(heldKeys: List<String>): Lock {

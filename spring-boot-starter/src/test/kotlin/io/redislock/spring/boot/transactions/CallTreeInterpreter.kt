@@ -28,7 +28,6 @@ import reactor.core.publisher.SignalType
 /** Runs the steps of a tree as an application would write them, with Reactor or with coroutines. */
 internal class CallTreeInterpreter(private val run: CallTreeRun, private val beans: BeanFactory) {
     private val locks = beans.getBean(ReactiveRedisLocks::class.java)
-    private val operator = beans.getBean(TransactionalOperator::class.java)
 
     fun keyOf(lock: Lock) = "${run.tree.seed}:${lock.key}".also(run.keys::add)
 
@@ -102,8 +101,9 @@ internal class CallTreeInterpreter(private val run: CallTreeRun, private val bea
     private fun callMono(call: Call, place: Place): Mono<Int> {
         val body = reactorBody(call, place)
         val lock = call.lock
+        val operator = demarcating(call) as? TransactionalOperator
         return when {
-            call.transaction == Demarcation.OPERATOR -> operator.transactional(body)
+            operator != null -> operator.transactional(body)
             lock == null -> methods(call).mono(body)
             !lock.annotated -> locks.withLock(keyOf(lock), options(lock)) { body }
             lock.finishOnCancel -> methods(call).finishingMono(keyOf(lock), body)
@@ -114,8 +114,9 @@ internal class CallTreeInterpreter(private val run: CallTreeRun, private val bea
     private fun callFlux(call: Call, place: Place): Flux<Int> {
         val body = reactorBody(call, place).flux()
         val lock = call.lock
+        val operator = demarcating(call) as? TransactionalOperator
         return when {
-            call.transaction == Demarcation.OPERATOR -> operator.transactional(body)
+            operator != null -> operator.transactional(body)
             lock == null -> methods(call).flux(body)
             !lock.annotated -> locks.withLockMany(keyOf(lock), options(lock)) { body }
             lock.finishOnCancel -> methods(call).finishingFlux(keyOf(lock), body)
@@ -126,8 +127,9 @@ internal class CallTreeInterpreter(private val run: CallTreeRun, private val bea
     private suspend fun callSuspending(call: Call, place: Place): Int {
         val body = suspend { coroutineBody(call, place) }
         val lock = call.lock
+        val operator = demarcating(call) as? TransactionalOperator
         return when {
-            call.transaction == Demarcation.OPERATOR -> operator.executeAndAwait { body() }
+            operator != null -> operator.executeAndAwait { body() }
             lock == null -> methods(call).suspending(body)
             !lock.annotated -> locks.withLockAndAwait(keyOf(lock), options(lock)) { body() }
             lock.finishOnCancel -> methods(call).finishingSuspending(keyOf(lock), body)
@@ -138,8 +140,9 @@ internal class CallTreeInterpreter(private val run: CallTreeRun, private val bea
     private fun callFlow(call: Call, place: Place): Flow<Int> {
         val body = flow { emit(coroutineBody(call, place)) }
         val lock = call.lock
+        val operator = demarcating(call) as? TransactionalOperator
         return when {
-            call.transaction == Demarcation.OPERATOR -> body.transactional(operator)
+            operator != null -> body.transactional(operator)
             lock == null -> methods(call).flow(body)
             !lock.annotated -> locks.withLockAsFlow(keyOf(lock), options(lock)) { body }
             lock.finishOnCancel -> methods(call).finishingFlow(keyOf(lock), body)
@@ -150,6 +153,7 @@ internal class CallTreeInterpreter(private val run: CallTreeRun, private val bea
     private fun reactorBody(call: Call, place: Place): Mono<Int> = place.beginBody()
         .flatMap { runs -> if (runs) withReactor(call.body, place).then(place.unlessDoomed()) else Mono.empty() }
         .doFirst(place::bodyStarted)
+        .doOnSuccess { place.bodyCompleted() }
         .doFinally { place.bodyEnded(cancelled = it == SignalType.CANCEL) }
         .thenReturn(0)
 
@@ -162,10 +166,12 @@ internal class CallTreeInterpreter(private val run: CallTreeRun, private val bea
             }
         }
         place.bodyEnded(cancelled = outcome.exceptionOrNull() is CancellationException)
-        return outcome.map { 0 }.getOrThrow()
+        return outcome.onSuccess { place.bodyCompleted() }.map { 0 }.getOrThrow()
     }
 
-    private fun methods(call: Call) = beans.getBean(call.transaction?.name ?: "NONE") as CallTreeMethods
+    private fun demarcating(call: Call) = beans.getBean(call.transaction?.name ?: "NONE")
+
+    private fun methods(call: Call) = demarcating(call) as CallTreeMethods
 
     private fun options(lock: Lock) = locks.defaults()
         .let { if (lock.reentrant) it.reentrant() else it }

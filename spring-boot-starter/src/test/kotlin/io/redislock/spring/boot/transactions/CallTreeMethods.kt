@@ -72,4 +72,7 @@ internal interface CallTreeMethods {
 
     @Transactional(propagation = Propagation.REQUIRES_NEW)
     open class RequiresNew : CallTreeMethods by WithoutTransaction()
+
+    @Transactional(propagation = Propagation.NESTED)
+    open class Nested : CallTreeMethods by WithoutTransaction()
 }

@@ -54,6 +54,9 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
         @Volatile
         private var connection: ObservedConnection? = null
 
+        @Volatile
+        private var completed = false
+
         private val path: List<Place> = listOf(this) + parent?.path.orEmpty()
         private val call = step as? Call
         private val beginsTransaction: Boolean = call?.transaction == Demarcation.REQUIRES_NEW ||
@@ -64,6 +67,8 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
         private val isDoomed get() = isLockLost || path.takeWhile { !it.finishing }.any { it.interrupted }
 
         val transaction get() = owner?.connection
+
+        val isInUndoneSavepoint get() = path.any { it.call?.transaction in SAVEPOINTS && !it.completed }
 
         fun enter(child: Step?) = Place(this, child)
 
@@ -127,6 +132,10 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
             runningBodies.incrementAndGet()
         }
 
+        fun bodyCompleted() {
+            completed = true
+        }
+
         fun bodyEnded(cancelled: Boolean) {
             synchronized(this@CallTreeRun) {
                 if (cancelled && finishing) {
@@ -182,7 +191,7 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
 
         val rows = database.rows(tree.seed)
         written.toSortedMap().forEach { (row, place) ->
-            val rolledBack = place.transaction?.end == End.ROLLBACK
+            val rolledBack = place.transaction?.end == End.ROLLBACK || place.isInUndoneSavepoint
             if (rolledBack && row in rows) violations += "write $row has survived its rollback"
             if (!rolledBack && row !in rows) violations += "write $row is lost"
         }
@@ -195,5 +204,6 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
 
     private companion object {
         val HOLD: Duration = Duration.ofMillis(100)
+        val SAVEPOINTS = setOf(Demarcation.NESTED, Demarcation.NESTED_OPERATOR)
     }
 }

@@ -12,7 +12,9 @@ import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.Test
 import org.springframework.beans.factory.BeanFactory
 import org.springframework.r2dbc.connection.R2dbcTransactionManager
+import org.springframework.transaction.TransactionDefinition
 import org.springframework.transaction.reactive.TransactionalOperator
+import org.springframework.transaction.support.DefaultTransactionDefinition
 import reactor.core.publisher.Mono
 
 /**
@@ -40,11 +42,15 @@ internal class CallTreeTest {
 
     private fun runAll(setup: Setup, seeds: List<Long>, database: ObservedDatabase, redis: RedisClient): List<String> {
         val transactions = R2dbcTransactionManager(database)
+        val operator = TransactionalOperator::class.java
+        val savepoint = DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_NESTED)
         var runner = Contexts.on(RedisServer.shared())
             .withPropertyValues("redislock.key-prefix=$prefix", *setup.properties)
             .withUserConfiguration(TransactionFixture.DefaultOrder::class.java)
             .withBean(R2dbcTransactionManager::class.java, { transactions })
-            .withBean(TransactionalOperator::class.java, { TransactionalOperator.create(transactions) })
+            .withBean("OPERATOR", operator, { TransactionalOperator.create(transactions) })
+            .withBean("NESTED_OPERATOR", operator, { TransactionalOperator.create(transactions, savepoint) })
+            .withBean("NESTED", CallTreeMethods.Nested::class.java)
             .withBean("NONE", CallTreeMethods.WithoutTransaction::class.java)
             .withBean("REQUIRED", CallTreeMethods.Required::class.java)
             .withBean("REQUIRES_NEW", CallTreeMethods.RequiresNew::class.java)
@@ -84,6 +90,6 @@ internal class CallTreeTest {
     private fun delete(locks: ReactiveRedisLocks, key: String) = locks.query(key).flatMap { locks.release(key, it) }
 
     private companion object {
-        const val FIXED_TREES = 400
+        const val FIXED_TREES = 500
     }
 }

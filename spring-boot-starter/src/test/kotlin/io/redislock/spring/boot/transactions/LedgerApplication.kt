@@ -9,29 +9,38 @@ import org.reactivestreams.Publisher
 import org.springframework.context.ApplicationContext
 import org.springframework.r2dbc.connection.R2dbcTransactionManager
 import org.springframework.transaction.TransactionDefinition
-import org.springframework.transaction.annotation.Propagation
-import org.springframework.transaction.annotation.Transactional
 import org.springframework.transaction.reactive.TransactionalOperator
 import org.springframework.transaction.support.DefaultTransactionDefinition
 import reactor.core.publisher.Flux
 
 /** Transactional methods and operator beans, with locks in memory, on the database of [GeneratedTests]. */
-internal class LedgerApplication(beans: ApplicationContext, private val database: ObservedDatabase) {
+internal class LedgerApplication(
+    beans: ApplicationContext,
+    private val database: ObservedDatabase,
+    /** It has a single connection. */
+    val secondDatabase: ObservedDatabase,
+) {
     private val ledgers = AtomicLong()
     val locks = beans.getBean(InMemoryLocks::class.java)
     val required = beans.getBean("required") as CallTreeMethods
     val nested = beans.getBean("nested") as CallTreeMethods
+    val requiresNew = beans.getBean("requiresNew") as CallTreeMethods
+    val secondOperator = beans.getBean("secondOperator") as TransactionalOperator
     val operator = beans.getBean("operator") as TransactionalOperator
     val nestedOperator = beans.getBean("nestedOperator") as TransactionalOperator
     val unseenOperator = TransactionalOperator.create(beans.getBean(R2dbcTransactionManager::class.java))
 
     /** The rows and the connections of one call. */
-    inner class Ledger {
-        private val id = ledgers.incrementAndGet()
-        private val connections = ObservedDatabase.Borrowed()
+    inner class Ledger(onCommand: (String) -> Unit = {}) {
+        private val connections = ObservedDatabase.Borrowed(onCommand)
+        val id = ledgers.incrementAndGet()
         val key = "ledger:$id"
 
         fun write(row: Int) = database.write(id, row)
+
+        fun replace(row: Int) = database.replace(id, row)
+
+        fun select() = database.select(id)
 
         fun start(call: Publisher<*>): CompletableFuture<*> = Flux.from(call).then()
             .contextWrite { it.put(ObservedDatabase.Borrowed::class.java, connections) }.toFuture()
@@ -42,25 +51,30 @@ internal class LedgerApplication(beans: ApplicationContext, private val database
         }
     }
 
-    @Transactional(propagation = Propagation.NESTED)
-    open class Nested : CallTreeMethods by CallTreeMethods.WithoutTransaction()
-
     companion object {
-        fun run(test: LedgerApplication.() -> Unit) = GeneratedTests.withDatabase { url ->
+        fun run(vararg properties: String, test: LedgerApplication.() -> Unit) = GeneratedTests.withDatabase { url ->
             ObservedDatabase(url, "ledger").use { database ->
-                val manager = R2dbcTransactionManager(database)
-                val savepoint = DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_NESTED)
-                val operator = TransactionalOperator::class.java
-                Contexts.runner().withPropertyValues("redislock.in-memory=true")
-                    .withUserConfiguration(TransactionFixture.DefaultOrder::class.java)
-                    .withBean(R2dbcTransactionManager::class.java, { manager })
-                    .withBean("operator", operator, { TransactionalOperator.create(manager) })
-                    .withBean("nestedOperator", operator, { TransactionalOperator.create(manager, savepoint) })
-                    .withBean("required", CallTreeMethods.Required::class.java)
-                    .withBean("nested", Nested::class.java)
-                    .run { beans -> LedgerApplication(beans, database).test() }
-                Unit
+                ObservedDatabase(url, "second_ledger", size = 1).use { second ->
+                    runner(R2dbcTransactionManager(database), R2dbcTransactionManager(second))
+                        .withPropertyValues(*properties)
+                        .run { beans -> LedgerApplication(beans, database, second).test() }
+                    Unit
+                }
             }
+        }
+
+        private fun runner(manager: R2dbcTransactionManager, second: R2dbcTransactionManager) = let {
+            val savepoint = DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_NESTED)
+            val operator = TransactionalOperator::class.java
+            Contexts.runner().withPropertyValues("redislock.in-memory=true")
+                .withUserConfiguration(TransactionFixture.DefaultOrder::class.java)
+                .withBean(R2dbcTransactionManager::class.java, { manager })
+                .withBean("operator", operator, { TransactionalOperator.create(manager) })
+                .withBean("nestedOperator", operator, { TransactionalOperator.create(manager, savepoint) })
+                .withBean("secondOperator", operator, { TransactionalOperator.create(second) })
+                .withBean("required", CallTreeMethods.Required::class.java)
+                .withBean("requiresNew", CallTreeMethods.RequiresNew::class.java)
+                .withBean("nested", CallTreeMethods.Nested::class.java)
         }
     }
 }

@@ -13,13 +13,16 @@ import java.util.concurrent.ConcurrentHashMap
 import java.util.concurrent.atomic.AtomicInteger
 import org.springframework.r2dbc.connection.ConnectionFactoryUtils
 import org.springframework.r2dbc.core.DatabaseClient
+import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
 import reactor.core.publisher.Sinks
 
 /** A pooled database with one table, which shows how each connection's transaction has ended. */
-internal class ObservedDatabase(url: String, private val table: String) : ConnectionFactory, AutoCloseable {
+internal class ObservedDatabase(url: String, private val table: String, size: Int = MAX_SIZE) :
+    ConnectionFactory,
+    AutoCloseable {
     private val pool = ConnectionPool(
-        ConnectionPoolConfiguration.builder(ConnectionFactories.get(url)).initialSize(0).maxSize(MAX_SIZE).build(),
+        ConnectionPoolConfiguration.builder(ConnectionFactories.get(url)).initialSize(0).maxSize(size).build(),
     )
     private val client = DatabaseClient.create(this)
 
@@ -30,8 +33,12 @@ internal class ObservedDatabase(url: String, private val table: String) : Connec
 
     fun write(seed: Long, row: Int): Mono<Void> = client.sql("insert into $table values ($seed, $row)").then()
 
-    fun read(seed: Long): Mono<List<Int>> = client.sql("select id from $table where seed = $seed order by id")
-        .mapValue(Int::class.javaObjectType).all().collectList()
+    fun replace(seed: Long, row: Int): Mono<Void> = client.sql("update $table set id = $row where seed = $seed").then()
+
+    fun select(seed: Long): Flux<Int> = client.sql("select id from $table where seed = $seed order by id")
+        .mapValue(Int::class.javaObjectType).all()
+
+    fun read(seed: Long): Mono<List<Int>> = select(seed).collectList()
 
     fun rows(seed: Long): Set<Int> = read(seed).block(Await.PATIENCE)!!.toSet()
 

@@ -16,6 +16,7 @@ final class CancellableTransactionBody {
     private final Sinks.Empty<Void> cancellation = Sinks.empty();
     private final Sinks.Empty<Void> subscribeReturned = Sinks.empty();
     private final WorkTracker tracker = new WorkTracker();
+    private final BodyThreads threads = new BodyThreads();
     private volatile boolean cancelled;
     private volatile boolean started;
     private volatile boolean unfinished;
@@ -29,9 +30,10 @@ final class CancellableTransactionBody {
         started = true;
         unfinished = true;
         return emitFatalErrorsAsSignals(method)
+                .doOnNext(element -> threads.onElement())
                 .doOnTerminate(() -> unfinished = cancelled)
                 .takeUntilOther(cancellation.asMono())
-                .contextWrite(tracker::addToContext);
+                .contextWrite(context -> threads.observe(tracker.addToContext(context)));
     }
 
     /**
@@ -74,6 +76,7 @@ final class CancellableTransactionBody {
     }
 
     void cancel() {
+        threads.addCurrent();
         cancelled = true;
         cancellation.tryEmitEmpty();
     }
@@ -86,9 +89,9 @@ final class CancellableTransactionBody {
         return started;
     }
 
-    /** Returns true while the body runs, and for good if it was cancelled while it ran. */
-    boolean isUnfinished() {
-        return unfinished;
+    /** Whether a cancel has interrupted the body, and another thread may be about to send one of its statements. */
+    boolean mayStillSend() {
+        return unfinished && threads.mayStillSend();
     }
 
     /** Must be called when the transaction has ended, to prevent a leak of {@link WorkTracker}. */

@@ -76,6 +76,10 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
             }
         }
 
+        boolean isNested(MethodInvocation invocation) {
+            return TransactionAdvisors.declaresNested(delegate, invocation);
+        }
+
         Publisher<Object> wrapIfUnderLock(Publisher<Object> transaction, Method method, ReactiveResultType type,
                 ContextView context) {
             WorkScope scope = CallContext.of(context).inheritedOrThreadScope();
@@ -111,7 +115,7 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
             Flux<Object> body = Flux.defer(() ->
                     ContextAndCancellationBridge.proceedWithBridge(invocation, rest -> proceedAsPublisher(rest, type)));
             return type.fromPublisher(Flux.deferContextual(context ->
-                    GuardedTransaction.wrapBodyToFailOnCancel(body, context)));
+                    GuardedTransaction.wrapBodyToFailOnCancel(body, state.isNested(invocation), context)));
         }
 
         private static Publisher<Object> proceedAsPublisher(MethodInvocation rest, ReactiveResultType type) {

@@ -41,7 +41,8 @@ final class LockHoldingTransactionalOperator implements TransactionalOperator {
         Flux<Object> transaction = delegate.execute(status -> {
             Flux<Object> body =
                     Flux.deferContextual(context -> trackCoroutine(action.doInTransaction(status), context));
-            return Flux.deferContextual(context -> GuardedTransaction.wrapBodyToFailOnCancel(body, context));
+            return Flux.deferContextual(context ->
+                    GuardedTransaction.wrapBodyToFailOnCancel(body, status.isNested(), context));
         });
         return (Publisher<T>) GuardedTransaction.holdLockUntilTransactionEnds(transaction,
                 () -> "the operator " + beanName, scope, Mono.never());

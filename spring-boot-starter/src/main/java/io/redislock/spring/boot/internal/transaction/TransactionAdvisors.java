@@ -3,12 +3,17 @@ package io.redislock.spring.boot.internal.transaction;
 import java.util.Arrays;
 
 import org.aopalliance.intercept.MethodInterceptor;
+import org.aopalliance.intercept.MethodInvocation;
 import org.springframework.aop.Advisor;
 import org.springframework.aop.Pointcut;
 import org.springframework.aop.PointcutAdvisor;
 import org.springframework.aop.framework.Advised;
 import org.springframework.aop.framework.AdvisedSupport;
+import org.springframework.aop.support.AopUtils;
 import org.springframework.aop.support.DefaultPointcutAdvisor;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.interceptor.TransactionAttribute;
+import org.springframework.transaction.interceptor.TransactionAttributeSource;
 import org.springframework.transaction.interceptor.TransactionInterceptor;
 import org.springframework.util.ClassUtils;
 
@@ -24,6 +29,14 @@ public final class TransactionAdvisors {
 
     public static boolean isTransactionAdvisor(Advisor advisor) {
         return SPRING_TX_PRESENT && advisor.getAdvice() instanceof TransactionInterceptor;
+    }
+
+    static boolean declaresNested(MethodInterceptor advice, MethodInvocation invocation) {
+        TransactionAttributeSource source = ((TransactionInterceptor) advice).getTransactionAttributeSource();
+        Object target = invocation.getThis();
+        TransactionAttribute declared = source == null ? null : source.getTransactionAttribute(
+                invocation.getMethod(), target == null ? null : AopUtils.getTargetClass(target));
+        return declared != null && declared.getPropagationBehavior() == TransactionDefinition.PROPAGATION_NESTED;
     }
 
     /**

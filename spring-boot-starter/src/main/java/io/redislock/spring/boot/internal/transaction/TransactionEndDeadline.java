@@ -12,20 +12,25 @@ import io.redislock.LocalHold;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.reactor.internal.work.WorkTracker;
+import org.springframework.transaction.TransactionTimedOutException;
 import org.springframework.transaction.reactive.TransactionSynchronization;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 
 /**
- * Times the end of a transaction against the lock's expiry. An overdue rollback is abandoned, and an overdue commit
- * only logs a warning. {@link GuardedTransaction} explains why.
+ * The timers that limit the waits at the end of a transaction. {@link GuardedTransaction} explains what follows each.
  */
 final class TransactionEndDeadline implements TransactionSynchronization {
 
     private static final AsyncLogger LOG = AsyncLogger.of(ReactiveRedisLocks.class);
 
+    /** A rollback that takes longer is queued behind a statement, which may wait for a row of the caller. */
+    private static final Duration PROMPT_ROLLBACK = Duration.ofSeconds(1);
+
     private final Disposable.Swap timer = Disposables.swap();
+    private final Disposable.Swap slowRollbackTimer = Disposables.swap();
     private final AtomicReference<LocalHold.Stage> stage = new AtomicReference<>(LocalHold.Stage.WORK);
     private final Supplier<String> name;
     private final String key;
@@ -42,10 +47,29 @@ final class TransactionEndDeadline implements TransactionSynchronization {
         this.abandon = abandon;
     }
 
+    /**
+     * Emits the error for the caller when the body has had its time to stop, not counting that of finishing work. That
+     * time is a little less than the expiry, so that the rollback falls within it.
+     */
+    Mono<Throwable> whenBodyIsOverdue(WorkTracker body) {
+        Duration limit = expiry.minus(expiry.dividedBy(10));
+        return Mono.defer(() -> {
+            boolean wasFinishing = body.hasFinishingWork();
+            return time.delayThenLeaveTimerThread(limit).filter(tick -> !wasFinishing && !body.hasFinishingWork());
+        }).repeat().next().map(tick -> new TransactionTimedOutException("The transaction of " + name.get()
+                + " under the lock " + WireText.shown(key) + " is rolled back although its cancelled work has not "
+                + "stopped within " + limit.toMillis() + " ms, and that work's further statements fail. A clean-up on "
+                + "another connection must not update a row that the transaction has updated."));
+    }
+
+    void startSlowRollbackTimer(Runnable onSlow) {
+        slowRollbackTimer.update(time.delayThenLeaveTimerThread(PROMPT_ROLLBACK).subscribe(tick -> onSlow.run()));
+    }
+
     /** Call this only when the body has stopped or will never run, and this call of it can no longer commit. */
     void startRollbackTimer() {
         startTimer(LocalHold.Stage.ROLLBACK, () -> {
-            warnOverdue("begun or rolled back", "It cannot commit, so the lock no longer waits for it.");
+            warnOverdue("rolled back", "It cannot commit, so the lock no longer waits for it.");
             abandon.run();
         });
     }
@@ -56,6 +80,7 @@ final class TransactionEndDeadline implements TransactionSynchronization {
 
     void stopTimer() {
         timer.dispose();
+        slowRollbackTimer.dispose();
     }
 
     @Override
@@ -89,8 +114,7 @@ final class TransactionEndDeadline implements TransactionSynchronization {
     }
 
     private void warnOverdue(String step, String consequence) {
-        LOG.warn("The transaction of {} under the lock {} has not {} within {} ms. {} Check the database and its "
-                + "connection pool.", name.get(), WireText.shown(key), step,
-                expiry.toMillis(), consequence);
+        LOG.warn("The transaction of {} under the lock {} has not {} within {} ms. {} Check the database.",
+                name.get(), WireText.shown(key), step, expiry.toMillis(), consequence);
     }
 }

@@ -1,0 +1,131 @@
+package io.redislock.spring.boot.transactions
+
+import io.redislock.reactor.withLockAndAwait
+import io.redislock.spring.boot.support.FlushedLog
+import io.redislock.spring.boot.transactions.LedgerApplication.Ledger
+import io.redislock.testsupport.Await
+import java.time.Duration
+import java.util.concurrent.CompletableFuture
+import kotlinx.coroutines.NonCancellable
+import kotlinx.coroutines.awaitCancellation
+import kotlinx.coroutines.reactor.awaitSingleOrNull
+import kotlinx.coroutines.reactor.mono
+import kotlinx.coroutines.withContext
+import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.Tag
+import org.junit.jupiter.api.Test
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty
+import org.junit.jupiter.api.extension.ExtendWith
+import org.junit.jupiter.params.ParameterizedTest
+import org.junit.jupiter.params.provider.EnumSource
+import org.junit.jupiter.params.provider.ValueSource
+import org.springframework.boot.test.system.CapturedOutput
+import org.springframework.boot.test.system.OutputCaptureExtension
+import org.springframework.dao.DataAccessResourceFailureException
+import reactor.core.publisher.Mono
+import reactor.util.context.Context
+
+/**
+ * A cancelled transaction that waits for a connection or a row does not keep its caller or its lock waiting. The tests
+ * of rows need PostgreSQL, because H2 blocks the caller's thread.
+ */
+@ExtendWith(OutputCaptureExtension::class)
+internal class BlockedTransactionTest {
+    @ParameterizedTest
+    @ValueSource(booleans = [false, true])
+    fun transactionThatHasNotBegunIsNotAwaited(enclosed: Boolean) = LedgerApplication.run(LONG_EXPIRY) {
+        val onlyConnection = secondDatabase.create().block(Await.PATIENCE)!!
+        val ledger = Ledger()
+        val optional = secondOperator.transactional(secondDatabase.write(ledger.id, 1))
+        val work = optional.timeout(TIMEOUT, Mono.empty()).then(ledger.write(2))
+
+        val call = ledger.start(locks.withLock(ledger.key) { if (enclosed) operator.transactional(work) else work })
+
+        assertThat(call).succeedsWithin(Await.PATIENCE)
+        assertThat(locks.query(ledger.key).block(Await.PATIENCE)).isNull()
+        Mono.from(onlyConnection.close()).block(Await.PATIENCE)
+        assertThat(secondDatabase.rows(ledger.id)).isEmpty()
+        assertThat(ledger.committedRows()).containsExactly(2)
+    }
+
+    @Test
+    @EnabledIfSystemProperty(named = "redislock.postgres", matches = ".+")
+    fun callerCommitsWhileACancelledTransactionWaitsForItsRow() = LedgerApplication.run(LONG_EXPIRY) {
+        val ledger = Ledger().also { it.write(1).block(Await.PATIENCE) }
+        val blocked = requiresNew.mono(ledger.replace(3).thenReturn(0)).timeout(TIMEOUT, Mono.empty())
+
+        val call = ledger.start(locks.withLock(ledger.key) { operator.transactional(ledger.replace(2).then(blocked)) })
+
+        assertThat(call).succeedsWithin(Await.PATIENCE)
+        assertThat(ledger.committedRows()).containsExactly(2)
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    @Tag("slow")
+    @Tag("versions")
+    @EnabledIfSystemProperty(named = "redislock.postgres", matches = ".+")
+    fun cleanUpThatWaitsForTheRollbackCommitsUnderTheLock(form: OperatorCoroutinesTest.Form, output: CapturedOutput) =
+        LedgerApplication.run("redislock.expiry=1s") {
+            val ledger = Ledger().also { it.write(1).block(Await.PATIENCE) }
+            val updated = CompletableFuture<Unit>()
+            val heldAfterCleanUp = CompletableFuture<Boolean>()
+            val lateWrite = CompletableFuture<Throwable?>()
+            val call = mono {
+                locks.withLockAndAwait(ledger.key) { lock ->
+                    form.run(this@run) {
+                        try {
+                            ledger.replace(2).awaitSingleOrNull()
+                            updated.complete(Unit)
+                            awaitCancellation()
+                        } finally {
+                            withContext(NonCancellable) {
+                                ledger.replace(3).contextWrite { Context.empty() }.awaitSingleOrNull()
+                                val late = runCatching { ledger.write(4).awaitSingleOrNull() }
+                                lateWrite.complete(late.exceptionOrNull())
+                                heldAfterCleanUp.complete(lock.isAcquired)
+                            }
+                        }
+                    }
+                }
+            }.let(ledger::start)
+            assertThat(updated).succeedsWithin(Await.PATIENCE)
+
+            call.cancel(false)
+
+            assertThat(heldAfterCleanUp).succeedsWithin(Await.PATIENCE).isEqualTo(true)
+            assertThat(lateWrite.get()).isInstanceOf(DataAccessResourceFailureException::class.java)
+            assertThat(ledger.committedRows()).containsExactly(3)
+            assertThat(locks.withLock(ledger.key) { Mono.just("next holder") }.block(Await.PATIENCE)).isNotNull()
+            assertThat(FlushedLog.read(output)).containsOnlyOnce("is rolled back although")
+        }
+
+    @Test
+    @Tag("slow")
+    @Tag("versions")
+    @EnabledIfSystemProperty(named = "redislock.postgres", matches = ".+")
+    fun callerFailsIfTheCleanUpOfAJoinedCallWaitsForItsCommit() = LedgerApplication.run("redislock.expiry=1s") {
+        val ledger = Ledger().also { it.write(1).block(Await.PATIENCE) }
+        val cleanUp = requiresNew.mono(ledger.replace(3).thenReturn(0))
+        val joined = mono {
+            required.suspending {
+                try {
+                    awaitCancellation()
+                } finally {
+                    withContext(NonCancellable) { cleanUp.awaitSingleOrNull() }
+                }
+            }
+        }
+        val work = ledger.replace(2).then(joined.timeout(TIMEOUT, Mono.empty()))
+
+        val call = ledger.start(locks.withLock(ledger.key) { operator.transactional(work) })
+
+        assertThat(call).failsWithin(Await.PATIENCE).withThrowableThat().withMessageContaining("has not stopped")
+        assertThat(ledger.committedRows()).containsExactly(3)
+    }
+
+    private companion object {
+        const val LONG_EXPIRY = "redislock.expiry=10m"
+        val TIMEOUT: Duration = Duration.ofMillis(300)
+    }
+}
