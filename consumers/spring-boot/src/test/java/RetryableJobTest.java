@@ -2,6 +2,7 @@ import static io.redislock.RedisLockException.unavailable;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatIllegalStateException;
 
+import io.redislock.LockUnavailableException;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.RedisLockAutoConfiguration;
 import io.redislock.test.InMemoryLocks;
@@ -31,20 +32,24 @@ class RetryableJobTest {
             .withUserConfiguration(Retries.class).withBean(InMemoryLocks.class, InMemoryLocks::new);
 
     @Test
-    void retryThatHidesAFailureDrawsAWarning(CapturedOutput log) {
-        runner.withBean(RetriedMethod.class).run(context ->
-                assertThat(context.getBean(RetriedMethod.class).run(failingOnce()).block(PATIENCE)).isNull());
-
-        assertThat(warningsIn(log)).singleElement().asString().contains("RetriedMethod.run", "@Retryable",
-                "failure may be hidden", "inside the lock", "unavailable()", "\"skipped-retry\"");
+    void retryThatHidesAFailureIsRefused() {
+        runner.withBean(RetriedMethod.class).run(context -> assertThat(context).getFailure().hasMessageContainingAll(
+                "RetriedMethod.run", "@Retryable", "failure may be hidden", "inside the lock", "unavailable()",
+                "\"skipped-retry\""));
     }
 
     @Test
-    void retryOfAClassDrawsAWarningForAnInheritedMethod(CapturedOutput log) {
+    void retryOfAClassIsRefusedForAnInheritedMethod() {
         runner.withBean("plain", Job.class).withBean(RetriedClass.class).run(context ->
-                assertThat(context.getBean(RetriedClass.class).run(failingOnce()).block(PATIENCE)).isNull());
+                assertThat(context).getFailure().hasMessageContainingAll("Job.run", "\"skipped-retry\""));
+    }
 
-        assertThat(warningsIn(log)).singleElement().asString().contains("Job.run", "\"skipped-retry\"");
+    @Test
+    void retryOfOnlyTheUnavailableExceptionLetsTheFailureThroughWithoutAWarning(CapturedOutput log) {
+        runner.withBean(RetriedByType.class).run(context -> assertThatIllegalStateException()
+                .isThrownBy(() -> context.getBean(RetriedByType.class).run(failingOnce()).block(PATIENCE)));
+
+        assertThat(warningsIn(log)).isEmpty();
     }
 
     @Test
@@ -107,6 +112,10 @@ class RetryableJobTest {
         public Mono<String> run(Mono<String> work) {
             return work;
         }
+    }
+
+    @Retryable(value = LockUnavailableException.class, delay = 1)
+    static class RetriedByType extends Job {
     }
 
     static class Unavailable implements MethodRetryPredicate {

@@ -7,29 +7,34 @@ import io.redislock.spring.boot.RedisLockAutoConfiguration;
 import io.redislock.test.InMemoryLocks;
 import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;
+import java.util.List;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.test.context.assertj.AssertableApplicationContext;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
-import org.springframework.boot.test.system.CapturedOutput;
-import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.event.EventListener;
 import org.springframework.kafka.annotation.KafkaHandler;
 import org.springframework.kafka.annotation.KafkaListener;
 import reactor.core.publisher.Mono;
 
 /** Here and not among the starter's tests, because those have no Kafka on their class path. */
-@ExtendWith(OutputCaptureExtension.class)
 class LockedListenerTest {
 
     @Test
-    void eachLockedKafkaListenerDrawsOneWarningThatPointsToTheRecipe(CapturedOutput log) {
+    void eachLockedKafkaListenerIsRefusedWithAPointerToTheRecipe() {
         new ApplicationContextRunner().withConfiguration(AutoConfigurations.of(RedisLockAutoConfiguration.class))
                 .withBean(InMemoryLocks.class, InMemoryLocks::new)
                 .withBean("first", Listeners.class).withBean("second", Listeners.class).withBean(Handlers.class)
-                .run(context -> assertThat(context).hasNotFailed());
+                .run(context -> assertEachListenerIsNamed(refusalsOf(context)));
+    }
 
-        assertThat(log.getAll().lines().filter(line -> line.contains("@Locked on ")))
+    private static List<String> refusalsOf(AssertableApplicationContext context) {
+        assertThat(context).hasFailed();
+        return context.getStartupFailure().getMessage().lines().filter(line -> line.contains("@Locked on ")).toList();
+    }
+
+    private static void assertEachListenerIsNamed(List<String> refusals) {
+        assertThat(refusals)
                 .allSatisfy(line -> assertThat(line).contains("docs/consumers.md", "\"kafka-listener\""))
                 .map(line -> line.replaceFirst(".*?\\$\\w+\\.(\\w+): .*", "$1"))
                 .containsExactlyInAnyOrder("plain", "repeated", "composed", "inherited", "handler");

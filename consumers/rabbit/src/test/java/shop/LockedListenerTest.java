@@ -9,43 +9,46 @@ import io.redislock.spring.boot.RedisLockAutoConfiguration;
 import io.redislock.test.InMemoryLocks;
 import java.util.List;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.extension.ExtendWith;
 import org.springframework.amqp.client.annotation.AmqpListener;
 import org.springframework.amqp.rabbit.annotation.RabbitHandler;
 import org.springframework.amqp.rabbit.annotation.RabbitListener;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
+import org.springframework.boot.test.context.assertj.AssertableApplicationContext;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
-import org.springframework.boot.test.system.CapturedOutput;
-import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.data.redis.annotation.RedisListener;
 import org.springframework.jms.annotation.JmsListener;
 import reactor.core.publisher.Mono;
 
 /** Here and not among the starter's tests, because those have no broker's annotations on their class path. */
-@ExtendWith(OutputCaptureExtension.class)
 class LockedListenerTest {
 
     @Test
-    void eachLockedListenerStartsWithOneWarningThatNamesAFormThatWorks(CapturedOutput log) {
+    void eachLockedListenerIsRefusedWithAFormThatWorks() {
         new ApplicationContextRunner().withConfiguration(AutoConfigurations.of(RedisLockAutoConfiguration.class))
                 .withBean(InMemoryLocks.class, InMemoryLocks::new)
                 .withBean("first", Listeners.class).withBean("second", Listeners.class)
-                .run(context -> assertThat(context).hasNotFailed());
+                .run(context -> assertEachListenerIsNamed(refusalsOf(context)));
+    }
 
-        List<String> warnings = log.getAll().lines().filter(line -> line.contains("@Locked on ")).toList();
-        assertThat(warnings)
+    private static List<String> refusalsOf(AssertableApplicationContext context) {
+        assertThat(context).hasFailed();
+        return context.getStartupFailure().getMessage().lines().filter(line -> line.contains("@Locked on ")).toList();
+    }
+
+    private static void assertEachListenerIsNamed(List<String> refusals) {
+        assertThat(refusals)
                 .allSatisfy(line -> assertThat(line).contains("block()", "BlockingLocks", "docs/consumers.md",
                         "\"message-listener\""))
                 .map(LockedListenerTest::methodOf)
                 .containsExactlyInAnyOrder("rabbit", "rabbitHandler", "jms", "repeatedJms", "sqs", "sqsHandler",
                         "amqp", "redis", "rabbitAndJms");
-        assertThat(warnings).as("the warning for unknown listeners").noneMatch(line -> line.contains("may never run"));
-        assertThat(warnings).filteredOn(line -> line.contains("toFuture()")).map(LockedListenerTest::methodOf)
+        assertThat(refusals).as("the warning for unknown listeners").noneMatch(line -> line.contains("may never run"));
+        assertThat(refusals).filteredOn(line -> line.contains("toFuture()")).map(LockedListenerTest::methodOf)
                 .containsExactlyInAnyOrder("sqs", "sqsHandler");
     }
 
-    private static String methodOf(String warning) {
-        return warning.replaceFirst(".*?\\$\\w+\\.(\\w+): .*", "$1");
+    private static String methodOf(String refusal) {
+        return refusal.replaceFirst(".*?\\$\\w+\\.(\\w+): .*", "$1");
     }
 
     static class Listeners {

@@ -27,8 +27,8 @@ import org.springframework.aot.hint.annotation.Reflective;
  * before the lock is released. Run a JDBC or JPA transaction inside {@code withLockCallable}: if it merely runs on
  * another scheduler or dispatcher, it commits even after the lock has been lost.
  *
- * <p>A call from within the same bean does not pass the proxy, and so takes no lock. That logs a warning when the bean
- * is created.
+ * <p>A call from within the same bean does not pass the proxy, and so takes no lock. That fails the startup, unless
+ * {@link #suppressWarnings()} allows it.
  *
  * <p>Other advice may defer, repeat or resubscribe to the call: the method runs under the lock or not at all. By
  * default, retries and method security are outside the lock, and caching is inside.
@@ -151,10 +151,9 @@ public @interface Locked {
     boolean reentrant() default false;
 
     /**
-     * {@return the warnings about this method that are not to be logged, because the code is meant that way} Each
-     * warning that can be suppressed gives its name: {@code self-call}, {@code late-body}, {@code http-client},
-     * {@code listener}, {@code kafka-listener}, {@code message-listener}, {@code native-image}, {@code repeated-job},
-     * {@code short-hold}, {@code skipped-retry} or {@code pooled-buffers}.
+     * {@return the findings about this method that are neither to be logged nor to fail the startup or a call, because
+     * the code is meant that way} Each message that can be suppressed gives its name, such as {@code self-call} or
+     * {@code repeated-job}.
      */
     String[] suppressWarnings() default {};
 }

@@ -3,12 +3,13 @@ package io.redislock.spring.boot;
 import io.lettuce.core.resource.ClientResources;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.spring.boot.internal.audit.LockedBeanAuditor;
 import io.redislock.spring.boot.internal.connection.CommandObservationPredicate;
 import io.redislock.spring.boot.internal.connection.ConnectionProperties;
 import io.redislock.spring.boot.internal.connection.LocksLifecycle;
 import io.redislock.spring.boot.internal.properties.BooleanForNumberErrorRewriter;
 import io.redislock.spring.boot.internal.properties.PropertyNameWarnings;
-import io.redislock.spring.boot.internal.properties.PropertyValueWarnings;
+import io.redislock.spring.boot.internal.properties.PropertyValueChecks;
 import java.lang.reflect.Parameter;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -25,18 +26,21 @@ import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.context.properties.ConfigurationPropertiesBindHandlerAdvisor;
+import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.context.properties.bind.DataObjectPropertyName;
 import org.springframework.boot.context.properties.source.ConfigurationPropertyName;
 import org.springframework.context.ApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
+import org.springframework.context.annotation.Import;
 import org.springframework.context.annotation.Lazy;
 import org.springframework.context.annotation.Role;
 import org.springframework.core.env.Environment;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 
-/** Logs warnings at startup about lock properties that probably do not mean what their author intended. */
+/** Reports at startup the lock properties that probably do not mean what their author intended. */
 @AutoConfiguration
+@Import(LockedAutoConfiguration.class)
 @Lazy(false)
 class PropertyWarningsAutoConfiguration implements InitializingBean {
 
@@ -80,19 +84,21 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
                     PropertyNameWarnings.PREFIX.append(DataObjectPropertyName.toDashedForm(property.getName()));
             known.add(name);
             if (property.getType() == Duration.class) {
-                PropertyValueWarnings.warnIfDurationLacksUnit(environment, name.toString());
+                PropertyValueChecks.checkUnit(name.toString(),
+                        Binder.get(environment).bind(name.toString(), String.class).orElse(""),
+                        context.getBean(LockedBeanAuditor.BEAN_NAME, LockedBeanAuditor.class).refusals());
             } else if (property.getType() == List.class) {
                 lists.add(name);
             }
         }
         properties.ifAvailable(bound -> {
-            PropertyValueWarnings.warnIfKeyPrefixSuspicious(Objects.requireNonNullElse(bound.keyPrefix(), ""));
-            PropertyValueWarnings.warnIfWronglyDecoded("redislock.instance-name", bound.instanceName());
-            PropertyValueWarnings.warnIfWronglyDecoded("redislock.name", bound.name());
-            PropertyValueWarnings.warnIfMaxHoldWithinExpiry(bound.autoRenew(),
+            PropertyValueChecks.warnIfKeyPrefixSuspicious(Objects.requireNonNullElse(bound.keyPrefix(), ""));
+            PropertyValueChecks.warnIfWronglyDecoded("redislock.instance-name", bound.instanceName());
+            PropertyValueChecks.warnIfWronglyDecoded("redislock.name", bound.name());
+            PropertyValueChecks.warnIfMaxHoldWithinExpiry(bound.autoRenew(),
                     Objects.requireNonNullElse(bound.expiry(), LockOptions.defaults().expiry()));
             Objects.requireNonNullElse(bound.singleFlightCaches(), List.<String>of())
-                    .forEach(PropertyValueWarnings::warnIfCacheNameSuspicious);
+                    .forEach(PropertyValueChecks::warnIfCacheNameSuspicious);
         });
         new PropertyNameWarnings(environment, known, lists).warnOfIgnoredProperties();
     }

@@ -6,6 +6,7 @@ import java.util.function.Supplier;
 
 import io.redislock.reactor.ReactiveRedisLocks;
 import org.springframework.beans.factory.ObjectProvider;
+import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
 import org.springframework.boot.builder.SpringApplicationBuilder;
 import org.springframework.context.ConfigurableApplicationContext;
@@ -39,8 +40,8 @@ public class AheadOfTimeService {
 
     /** Its type hides the annotation from the processing. */
     @Bean
-    static Supplier<Mono<Void>> hiddenJob() {
-        return new HiddenJob();
+    static Supplier<Mono<Void>> hiddenJob(@Value("${hide:false}") boolean hide) {
+        return hide ? new HiddenJob() : Mono::empty;
     }
 
     static class HiddenJob implements Supplier<Mono<Void>> {

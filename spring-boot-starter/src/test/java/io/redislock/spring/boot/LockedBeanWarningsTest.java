@@ -63,11 +63,12 @@ class LockedBeanWarningsTest {
     }
 
     @Test
-    void circularListenerThatMayNeverStartDrawsAWarning(CapturedOutput output) {
-        listening.withBean(CircularListener.class).withPropertyValues("spring.jms.listener.auto-startup=false")
-                .run(context -> assertThat(context).hasNotFailed());
+    void circularListenerThatStartsLaterIsRejectedUnlessItIsIntended(CapturedOutput output) {
+        ApplicationContextRunner idle = listening.withPropertyValues("spring.jms.listener.auto-startup=false");
 
-        assertThat(output).containsOnlyOnce("@JmsListener may call it without its proxy");
+        assertLocksQuietly(idle.withBean(IntendedCircularListener.class), output);
+        idle.withBean(CircularListener.class).run(context -> assertThat(context).getFailure()
+                .hasMessageContainingAll("@JmsListener would call it without its proxy", "\"listener\""));
     }
 
     @Test
@@ -89,11 +90,10 @@ class LockedBeanWarningsTest {
     }
 
     @Test
-    void defaultMethodOfAClientThatCallsALockedOneDrawsAWarning(CapturedOutput output) {
+    void defaultMethodOfAClientThatCallsALockedOneIsRejected() {
         runner.withBean(RetryingApi.class, () -> clients().createClient(RetryingApi.class))
-                .run(context -> assertThat(context).hasNotFailed());
-
-        assertThat(output).containsOnlyOnce("RetryingApi.placeTwice calls it on this");
+                .run(context -> assertThat(context).getFailure()
+                        .hasMessageContaining("RetryingApi.placeTwice calls it on this"));
     }
 
     @Test
@@ -181,7 +181,7 @@ class LockedBeanWarningsTest {
         Job self;
 
         @Override
-        @Locked(value = "'job'", skipIfBusy = true)
+        @Locked(value = "'job'", skipIfBusy = true, atLeast = "12h")
         @Scheduled(cron = "${cron:0 0 3 * * *}")
         public Mono<Boolean> run() {
             return RedisLock.current().hasElement();
@@ -205,6 +205,19 @@ class LockedBeanWarningsTest {
 
         @Override
         @Locked(value = "'job'", suppressWarnings = "message-listener")
+        @JmsListener(destination = "orders")
+        public Mono<Boolean> run() {
+            return RedisLock.current().hasElement();
+        }
+    }
+
+    static class IntendedCircularListener implements Job {
+
+        @Autowired
+        Job self;
+
+        @Override
+        @Locked(value = "'job'", suppressWarnings = {"message-listener", "listener"})
         @JmsListener(destination = "orders")
         public Mono<Boolean> run() {
             return RedisLock.current().hasElement();

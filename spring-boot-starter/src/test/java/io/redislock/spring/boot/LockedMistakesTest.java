@@ -1,5 +1,6 @@
 package io.redislock.spring.boot;
 
+import io.redislock.spring.boot.internal.Refusals;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 
@@ -125,9 +126,11 @@ class LockedMistakesTest {
     @ParameterizedTest
     @MethodSource("mistakes")
     void mistakeIsRefusedWithItsRemedy(Object bean, String mistake, String remedy) {
+        Refusals refusals = new Refusals();
         LockedMethods methods = new LockedMethods(
                 new StaticListableBeanFactory().getBeanProvider(ReactiveRedisLocks.class), new StandardEnvironment(),
-                () -> true);
+                () -> true, refusals);
+        refusals.endStartup();
 
         assertThatThrownBy(() -> methods.getClassFilter().matches(bean.getClass()))
                 .isInstanceOf(LocksNotStartedException.class)
@@ -163,7 +166,7 @@ class LockedMistakesTest {
         Contexts.on(RedisServer.shared()).withBean(Doubtful.class).run(context ->
                 assertThat(context.getBean(Doubtful.class).work().repeat(1).blockLast(Await.PATIENCE)).isNotNull());
 
-        assertThat(log).containsOnlyOnce("Doubtful.work: atLeast = \"6\" is read as 6 milliseconds. Add a unit: 6s")
+        assertThat(log).containsOnlyOnce("Doubtful.work: atLeast = \"1000\" is read as 1000 milliseconds. Add a unit")
                 .containsOnlyOnce("Doubtful.work: expiry = \"${lease:30000}\" is read as 30000 milliseconds")
                 .containsOnlyOnce("Doubtful.work: the name \"${app}\" is taken literally")
                 .containsOnlyOnce("Doubtful.work: the publisher nested in")
@@ -172,7 +175,7 @@ class LockedMistakesTest {
 
     static class Doubtful {
 
-        @Locked(value = "'doubtful'", atLeast = "6", expiry = "${lease:30000}", name = "${app}")
+        @Locked(value = "'doubtful'", atLeast = "1000", expiry = "${lease:30000}", name = "${app}")
         Mono<ResponseEntity<Flux<String>>> work() {
             return Mono.just(ResponseEntity.ok(Flux.empty()));
         }

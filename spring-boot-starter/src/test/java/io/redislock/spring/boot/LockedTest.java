@@ -249,7 +249,7 @@ class LockedTest {
             }
 
             @Scheduled(fixedRate = 20)
-            @Locked(value = "'job'", skipIfBusy = true, atLeast = "1h")
+            @Locked(value = "'job'", skipIfBusy = true, atLeast = "1h", suppressWarnings = "skipped-runs")
             Mono<Void> run() {
                 return Mono.fromRunnable(runs::incrementAndGet);
             }

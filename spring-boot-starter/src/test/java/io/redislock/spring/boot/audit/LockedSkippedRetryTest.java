@@ -6,6 +6,7 @@ import io.github.resilience4j.retry.annotation.Retry;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.RedisLockAutoConfiguration;
 import io.redislock.spring.boot.support.FlushedLog;
+import io.redislock.spring.boot.support.Refusal;
 import io.redislock.test.InMemoryLocks;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -25,15 +26,13 @@ class LockedSkippedRetryTest {
             .withBean(InMemoryLocks.class, InMemoryLocks::new);
 
     @Test
-    void retryThatWouldMeetItsOwnHoldDrawsOneWarningWithBothRemedies(CapturedOutput output) {
+    void retryThatWouldMeetItsOwnHoldIsRefusedWithBothRemedies() {
         runner.withBean("first", Hiding.class).withBean("second", Hiding.class).withBean(RetriedClass.class)
-                .run(context -> assertThat(context).hasNotFailed());
-
-        assertThat(warningsIn(output))
-                .allSatisfy(line -> assertThat(line).contains("@Retry ", "failure may be hidden", "inside the lock",
-                        "unavailable()", "\"skipped-retry\""))
-                .map(line -> line.replaceFirst(".*?\\$\\w+\\.(\\w+): .*", "$1"))
-                .containsExactlyInAnyOrder("atLeast", "holdAfter", "ofTheClass");
+                .run(context -> assertThat(Refusal.linesOf(context))
+                        .allSatisfy(line -> assertThat(line).contains("@Retry ", "failure may be hidden",
+                                "inside the lock", "unavailable()", "\"skipped-retry\""))
+                        .map(line -> line.replaceFirst(".*?\\$\\w+\\.(\\w+): .*", "$1"))
+                        .containsExactlyInAnyOrder("atLeast", "holdAfter", "ofTheClass"));
     }
 
     @Test

@@ -6,6 +6,7 @@ import io.redislock.LockOptions;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.RedisLockAutoConfiguration;
 import io.redislock.spring.boot.support.FlushedLog;
+import io.redislock.spring.boot.support.Refusal;
 import io.redislock.test.InMemoryLocks;
 import io.redislock.testsupport.Await;
 import java.time.Duration;
@@ -30,28 +31,27 @@ class LockedTimingMistakesTest {
                     () -> new InMemoryLocks(LockOptions.defaults().expiry(Duration.ofSeconds(10))));
 
     @Test
-    void aJobThatWaitsOutItsMinimumHoldIsLogged(CapturedOutput output) {
-        runner.withBean(Jobs.class).run(context -> {
-            assertThat(context).hasNotFailed();
-            assertThat(FlushedLog.read(output)).containsOnlyOnce("Jobs.waiting: ").containsOnlyOnce("Jobs.patient: ")
-                    .contains("skipIfBusy = true", "\"repeated-job\"").doesNotContain("Jobs.sound");
-        });
+    void aJobThatWaitsOutItsMinimumHoldIsRefusedAndOneThatFailsAsBusyIsLogged(CapturedOutput output) {
+        runner.withBean(Jobs.class).run(context -> assertThat(Refusal.linesOf(context))
+                .allSatisfy(line -> assertThat(line).contains("skipIfBusy = true", "\"repeated-job\""))
+                .map(line -> line.replaceFirst(".*Jobs\\.(\\w+): .*", "$1"))
+                .containsExactlyInAnyOrder("waiting", "patient"));
+
+        assertThat(FlushedLog.read(output)).containsOnlyOnce("Jobs.failingAsBusy: ").doesNotContain("Jobs.sound");
     }
 
     @Test
-    void aCronJobThatEveryInstanceRunsInSuccessionIsLogged(CapturedOutput output) {
-        runner.withBean(CronJobs.class).withPropertyValues("off=-", "on=@daily").run(context -> {
-            assertThat(context).hasNotFailed();
-            assertThat(FlushedLog.read(output).lines().filter(line -> line.contains("@Locked on ")))
-                    .allSatisfy(line -> assertThat(line).contains("cron job", "skipIfBusy", "atLeast", "repeated-job"))
-                    .map(line -> line.replaceFirst(".*CronJobs\\.(\\w+): .*", "$1"))
-                    .containsExactlyInAnyOrder("waiting", "patient", "configured");
-        });
+    void aCronJobThatEveryInstanceRunsIsRefusedWithAHoldThatFits() {
+        runner.withBean(CronJobs.class).withPropertyValues("off=-", "on=@daily").run(context ->
+                assertThat(Refusal.linesOf(context))
+                        .allSatisfy(line -> assertThat(line).contains("cron job", "skipIfBusy = true", "repeated-job"))
+                        .map(line -> line.replaceFirst(".*CronJobs\\.(\\w+): .*atLeast = \"(\\w+)\".*", "$1 $2"))
+                        .containsExactlyInAnyOrder("waiting 30m", "patient 30m", "configured 12h", "skipping 30m"));
     }
 
     @Test
     void aVoidJobIsAdvisedToSkipAndToHold() {
-        runner.withBean(VoidJob.class).run(context -> assertThat(context).getFailure().rootCause()
+        runner.withBean(VoidJob.class).run(context -> assertThat(context).getFailure()
                 .hasMessageContainingAll("noWait().holdAtLeast(..)", "runWithLock", "busy()", "skipIfBusy = true")
                 .hasMessageNotContaining(".block()"));
     }
@@ -81,6 +81,12 @@ class LockedTimingMistakesTest {
         @Scheduled(cron = HOURLY)
         @Locked(value = "'patient'", holdAfter = "5s", skipIfBusy = true, waitAtMost = "10s")
         Mono<Void> patient() {
+            return Mono.empty();
+        }
+
+        @Scheduled(cron = HOURLY)
+        @Locked(value = "'failing'", atLeast = "30m")
+        Mono<Void> failingAsBusy() {
             return Mono.empty();
         }
 

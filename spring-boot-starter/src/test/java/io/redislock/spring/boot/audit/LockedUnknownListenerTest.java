@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.RedisLockAutoConfiguration;
 import io.redislock.spring.boot.support.FlushedLog;
+import io.redislock.spring.boot.support.Refusal;
 import io.redislock.test.InMemoryLocks;
 import java.lang.annotation.Repeatable;
 import java.lang.annotation.Retention;
@@ -36,8 +37,11 @@ class LockedUnknownListenerTest {
     }
 
     @Test
-    void knownListenerDrawsOnlyItsOwnWarning(CapturedOutput output) {
-        assertThat(warningsAbout(KnownAndUnknown.class, output)).singleElement().asString().contains("Spring JMS");
+    void knownListenerIsRefusedWithOnlyItsOwnFinding(CapturedOutput output) {
+        applicationWith(KnownAndUnknown.class).run(context ->
+                assertThat(Refusal.linesOf(context)).singleElement().asString().contains("Spring JMS"));
+
+        assertThat(FlushedLog.read(output)).doesNotContain("may never run");
     }
 
     @Test
@@ -45,10 +49,13 @@ class LockedUnknownListenerTest {
         assertThat(warningsAbout(Sound.class, output)).isEmpty();
     }
 
+    private static ApplicationContextRunner applicationWith(Class<?> bean) {
+        return new ApplicationContextRunner().withConfiguration(AutoConfigurations.of(RedisLockAutoConfiguration.class))
+                .withBean(InMemoryLocks.class, InMemoryLocks::new).withBean(bean);
+    }
+
     private static List<String> warningsAbout(Class<?> bean, CapturedOutput output) {
-        new ApplicationContextRunner().withConfiguration(AutoConfigurations.of(RedisLockAutoConfiguration.class))
-                .withBean(InMemoryLocks.class, InMemoryLocks::new).withBean(bean)
-                .run(context -> assertThat(context).hasNotFailed());
+        applicationWith(bean).run(context -> assertThat(context).hasNotFailed());
         return FlushedLog.read(output).lines().filter(line -> line.contains("@Locked on ")).toList();
     }
 

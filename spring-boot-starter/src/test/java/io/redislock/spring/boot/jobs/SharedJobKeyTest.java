@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.RedisLockAutoConfiguration;
 import io.redislock.spring.boot.support.FlushedLog;
+import io.redislock.spring.boot.support.Refusal;
 import io.redislock.test.InMemoryLocks;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -33,27 +34,27 @@ class SharedJobKeyTest {
             .withBean(InMemoryLocks.class, InMemoryLocks::new);
 
     @Test
-    void jobOfABaseClassWithTwoBeansIsLogged(CapturedOutput log) {
+    void jobOfABaseClassWithTwoBeansIsRefused() {
         runner.withBean("prices", Prices.class).withBean("stock", Stock.class).run(context ->
-                assertThat(warnings(log)).singleElement().asString()
+                assertThat(Refusal.linesOf(context)).singleElement().asString()
                         .contains("prices.run", "stock.run", "\"import\"", "its own key", "\"repeated-job\""));
     }
 
     @Test
-    void eachFurtherBeanOfOneClassIsLoggedOnce(CapturedOutput log) {
+    void eachFurtherBeanOfOneClassIsNamedOnce() {
         runner.withBean("a", Prices.class).withBean("b", Prices.class).withBean("c", Prices.class).run(context ->
-                assertThat(warnings(log)).satisfiesExactly(
+                assertThat(Refusal.linesOf(context)).satisfiesExactly(
                         line -> assertThat(line).contains("a.run", "b.run"),
                         line -> assertThat(line).contains("a.run", "c.run")));
     }
 
     @ParameterizedTest
     @ValueSource(classes = {OtherSpelling.class, AmongKeys.class, WithoutHold.class, InConfiguration.class})
-    void jobWithTheKeyOfAHoldingJobIsLoggedWhicheverComesFirst(Class<?> other, CapturedOutput log) {
+    void jobWithTheKeyOfAHoldingJobIsRefusedWhicheverComesFirst(Class<?> other) {
         runner.withBean("prices", Prices.class).withBean("other", other)
-                .run(context -> assertThat(warnings(log)).hasSize(1));
-        runner.withBean("other", other).withBean("prices", Prices.class).run(context -> assertThat(warnings(log))
-                .hasSize(2).allSatisfy(line -> assertThat(line).contains("prices.run", "other.run")));
+                .run(context -> assertThat(Refusal.linesOf(context)).hasSize(1));
+        runner.withBean("other", other).withBean("prices", Prices.class).run(context ->
+                assertThat(Refusal.linesOf(context)).singleElement().asString().contains("prices.run", "other.run"));
     }
 
     @ParameterizedTest
@@ -91,7 +92,17 @@ class SharedJobKeyTest {
             """)
     void schedulesDecide(String first, String second, String hold, String wait, boolean skips, CapturedOutput log) {
         runner.withPropertyValues("first=" + first, "second=" + second, "hold=" + hold, "wait=" + wait)
-                .withBean(TwoCrons.class).run(context -> assertThat(warnings(log)).hasSize(skips ? 1 : 0));
+                .withBean(TwoCrons.class).run(context -> assertThat(Refusal.linesOf(context)).hasSize(skips ? 1 : 0));
+
+        assertThat(warnings(log)).filteredOn(line -> !line.contains("Exception")).isEmpty();
+    }
+
+    @Test
+    void scheduleThatIsAnExpressionIsOnlyLogged(CapturedOutput log) {
+        runner.withPropertyValues("cron=#{'-'}").withBean(Prices.class).withBean(Disabled.class)
+                .run(context -> assertThat(context).hasNotFailed());
+
+        assertThat(warnings(log)).singleElement().asString().contains("both have the key");
     }
 
     @Test

@@ -12,7 +12,7 @@ import org.springframework.http.ResponseEntity;
 import org.springframework.web.reactive.function.server.ServerResponse;
 import reactor.core.publisher.Mono;
 
-/** Java that compiles, starts and yet runs unlocked, each followed by its correct twins. */
+/** Java that compiles and yet would run unlocked, each followed by its correct twins. */
 @Tag("slow")
 @Tag("versions")
 class JavaWarningsTest extends WarningsContract {

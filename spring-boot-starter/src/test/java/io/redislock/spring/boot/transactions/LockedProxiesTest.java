@@ -1,9 +1,9 @@
 package io.redislock.spring.boot.transactions;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.redislock.spring.boot.Locked;
-import io.redislock.spring.boot.support.FlushedLog;
 import java.lang.reflect.Method;
 import java.time.Duration;
 import java.util.Map;
@@ -16,14 +16,11 @@ import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.aop.framework.Advised;
 import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.aop.support.AopUtils;
-import org.springframework.boot.test.system.CapturedOutput;
-import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.transaction.annotation.EnableTransactionManagement;
 import org.springframework.transaction.annotation.Transactional;
@@ -32,7 +29,6 @@ import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Schedulers;
 
 /** The lock holds on every kind of proxy, and against advice that is less well-behaved than a {@code Neighbor}. */
-@ExtendWith(OutputCaptureExtension.class)
 @Tag("slow")
 @Tag("versions")
 class LockedProxiesTest extends TransactionFixture {
@@ -98,17 +94,16 @@ class LockedProxiesTest extends TransactionFixture {
     }
 
     @Test
-    void frozenProxyLocksAndWarnsOfOuterAdvice(CapturedOutput output) {
+    void frozenProxyThatIsNoBeanFailsTheCallIfItHasOuterAdvice() {
         runner().run(context -> {
             ProxyFactory factory = new ProxyFactory(new LockedJob());
             factory.addAdvice(DEFERRING);
             factory.addAdvisor(context.getBean(LockedMethods.class));
             factory.setFrozen(true);
 
-            ((Job) factory.getProxy()).run(work).block(Await.PATIENCE);
-
-            assertThat(steps.historyAtRelease()).isEqualTo("work release");
-            assertThat(FlushedLog.read(output)).containsOnlyOnce("outer advice may skip the lock");
+            assertThatThrownBy(() -> ((Job) factory.getProxy()).run(work).block(Await.PATIENCE))
+                    .hasMessageContaining("outer advice may skip the lock");
+            assertThat(steps.history()).isEmpty();
         });
     }
 

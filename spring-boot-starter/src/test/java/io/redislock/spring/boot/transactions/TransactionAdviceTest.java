@@ -1,8 +1,10 @@
 package io.redislock.spring.boot.transactions;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.redislock.spring.boot.Contexts;
+import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.support.FlushedLog;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
@@ -25,10 +27,12 @@ import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.TransactionManager;
+import org.springframework.transaction.annotation.Transactional;
 import org.springframework.transaction.interceptor.MatchAlwaysTransactionAttributeSource;
 import org.springframework.transaction.interceptor.TransactionInterceptor;
 import org.springframework.transaction.support.AbstractPlatformTransactionManager;
 import org.springframework.transaction.support.DefaultTransactionStatus;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
 import reactor.core.publisher.Mono;
 
 /** Guarding reactive transactions does not show in the application's own transaction advice. */
@@ -68,17 +72,20 @@ class TransactionAdviceTest extends TransactionFixture {
     }
 
     @Test
-    void blockingTransactionOfALockedMethodIsReportedOnce(CapturedOutput output) {
+    void blockingTransactionOfALockedMethodFailsTheCallUnlessItIsIntended(CapturedOutput output) {
         Contexts.on(RedisServer.shared()).withPropertyValues("redislock.key-prefix=" + prefix)
                 .withUserConfiguration(DefaultOrder.class).withBean(Blocking.class).withBean(Accounts.class)
-                .run(context -> {
+                .withBean(Eager.class).run(context -> {
                     Accounts accounts = context.getBean(Accounts.class);
-                    accounts.required(Mono.just(1)).block(Await.PATIENCE);
-                    assertThat(accounts.lockedTransaction(Mono.just(1)).repeat(1).blockLast(Await.PATIENCE)).isOne();
-                });
+                    assertThat(accounts.required(Mono.just(1)).block(Await.PATIENCE)).isOne();
+                    assertThat(context.getBean(Eager.class).save().block(Await.PATIENCE)).isTrue();
+                    assertThat(FlushedLog.read(output)).doesNotContain("@Locked");
 
-        assertThat(FlushedLog.read(output)).containsOnlyOnce("its transaction manager blocks")
-                .contains("Accounts.lockedTransaction", "withLockCallable", "BlockingLocks");
+                    assertThatThrownBy(() -> accounts.lockedTransaction(work).block(Await.PATIENCE))
+                            .hasMessageContainingAll("its transaction manager blocks", "Accounts.lockedTransaction",
+                                    "withLockCallable", "BlockingLocks", "\"blocking-transaction\"");
+                    assertThat(steps.history()).doesNotContain("work");
+                });
     }
 
     @Test
@@ -101,6 +108,15 @@ class TransactionAdviceTest extends TransactionFixture {
         ProxyFactory proxy = new ProxyFactory(target);
         proxy.addAdvisor(new DefaultPointcutAdvisor(methods, advice));
         return type.cast(proxy.getProxy());
+    }
+
+    static class Eager {
+
+        @Transactional
+        @Locked(value = "'eager'", suppressWarnings = "blocking-transaction")
+        public Mono<Boolean> save() {
+            return Mono.just(TransactionSynchronizationManager.isActualTransactionActive());
+        }
     }
 
     interface Store {

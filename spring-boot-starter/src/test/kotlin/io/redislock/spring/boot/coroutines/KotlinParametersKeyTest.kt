@@ -147,7 +147,9 @@ internal class KotlinParametersKeyTest {
     data class Caller(val name: String)
 
     @JvmInline
-    value class AccountId(val value: String)
+    value class AccountId(val value: String) {
+        override fun toString() = value
+    }
 
     open class Accounts {
         @Locked(KEY)

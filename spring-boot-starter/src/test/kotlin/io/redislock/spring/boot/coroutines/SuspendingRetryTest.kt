@@ -3,25 +3,19 @@ package io.redislock.spring.boot.coroutines
 import io.github.resilience4j.retry.annotation.Retry
 import io.redislock.spring.boot.Contexts
 import io.redislock.spring.boot.Locked
-import io.redislock.spring.boot.support.FlushedLog
+import io.redislock.spring.boot.support.Refusal
 import io.redislock.testsupport.RedisServer
 import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.emptyFlow
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.Test
-import org.junit.jupiter.api.extension.ExtendWith
-import org.springframework.boot.test.system.CapturedOutput
-import org.springframework.boot.test.system.OutputCaptureExtension
 import reactor.core.publisher.Mono
 
-@ExtendWith(OutputCaptureExtension::class)
 internal class SuspendingRetryTest {
     @Test
-    fun suspendingFunctionIsNotWarnedOfASkippedRetry(log: CapturedOutput) {
+    fun functionThatIsNeverRetriedIsNotRefusedForASkippedRetry() {
         Contexts.on(RedisServer.shared()).withUserConfiguration(Jobs::class.java).run { context ->
-            assertThat(context.startupFailure).isNull()
-            assertThat(FlushedLog.read(log).lines().filter { "skipped-retry" in it })
-                .singleElement().asString().contains("Jobs.publisher")
+            assertThat(Refusal.linesOf(context)).singleElement().asString().contains("Jobs.publisher", "skipped-retry")
         }
     }
 
@@ -35,6 +29,9 @@ internal class SuspendingRetryTest {
 
         @Locked("'job'", skipIfBusy = true, atLeast = "10m")
         open suspend fun elements(): Flow<String> = emptyFlow()
+
+        @Locked("'job'", skipIfBusy = true, atLeast = "10m")
+        open fun flow(): Flow<String> = emptyFlow()
 
         @Locked("'job'", skipIfBusy = true, atLeast = "10m")
         open fun publisher(): Mono<String> = Mono.empty()

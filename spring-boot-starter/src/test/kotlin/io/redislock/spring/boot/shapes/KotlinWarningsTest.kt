@@ -15,7 +15,7 @@ import org.springframework.web.reactive.function.server.bodyAndAwait
 import org.springframework.web.reactive.function.server.bodyValueAndAwait
 import reactor.core.publisher.Mono
 
-/** Kotlin that compiles, starts and yet runs unlocked, each followed by its correct twins. */
+/** Kotlin that compiles and yet would run unlocked, each followed by its correct twins. */
 @Tag("slow")
 @Tag("versions")
 class KotlinWarningsTest : WarningsContract() {

@@ -72,7 +72,7 @@ record BeanProxyLayers(List<Object> layers) {
                 .anyMatch(proxy -> proxy.getTargetSource() instanceof AbstractBeanFactoryBasedTargetSource);
     }
 
-    private Stream<AdvisedSupport> proxyConfigurations() {
+    Stream<AdvisedSupport> proxyConfigurations() {
         return layers.stream().map(ProxyIntrospection::findProxyConfiguration).filter(Objects::nonNull);
     }
 

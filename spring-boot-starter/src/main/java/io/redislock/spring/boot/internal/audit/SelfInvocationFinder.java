@@ -8,6 +8,7 @@ import java.io.InputStream;
 import java.lang.reflect.Executable;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
+import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -15,7 +16,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.function.BiConsumer;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
@@ -52,7 +52,8 @@ final class SelfInvocationFinder {
     private final Set<String> hierarchyNames;
     private final Map<String, Optional<ClassReader>> classFiles = new HashMap<>();
 
-    private SelfInvocationFinder(Class<?> type, boolean proxiedBySubclass) {
+    /** @param proxiedBySubclass whether the bean's proxy is a CGLIB subclass */
+    SelfInvocationFinder(Class<?> type, boolean proxiedBySubclass) {
         this.proxiedBySubclass = proxiedBySubclass;
         this.type = type;
         this.declarations = LockedAnnotationDeclaration.findAllIn(type).values();
@@ -62,35 +63,48 @@ final class SelfInvocationFinder {
                 .filter(name -> !name.startsWith("java/")).collect(Collectors.toSet());
     }
 
-    /**
-     * Reports each call with its entry point and the called method's annotation. Unreadable code is skipped.
-     *
-     * @param subclassed whether the bean's proxy is a CGLIB subclass
-     */
-    static void forEachSelfInvocation(Class<?> type, boolean subclassed,
-            BiConsumer<Executable, LockedAnnotationDeclaration> found) {
-        SelfInvocationFinder finder = new SelfInvocationFinder(type, subclassed);
-        finder.methods.forEach(entry -> runIgnoringReadErrors(() -> {
-            if (finder.isEntryPoint(entry)) {
-                Optional<LockedAnnotationDeclaration> own = finder.findLockedDeclaration(entry);
-                finder.searchFromEntryPoint(entry, entry.getName(), Type.getMethodDescriptor(entry), called -> {
+    /** A call on {@code this}, under its entry point. */
+    record SelfCall(Executable caller, LockedAnnotationDeclaration lock) {
+    }
+
+    /** Unreadable code is skipped. */
+    List<SelfCall> findSelfCalls() {
+        List<SelfCall> found = new ArrayList<>();
+        methods.forEach(entry -> runIgnoringReadErrors(() -> {
+            if (isEntryPoint(entry)) {
+                Optional<LockedAnnotationDeclaration> own = findLockedDeclaration(entry);
+                searchFromEntryPoint(entry, entry.getName(), Type.getMethodDescriptor(entry), called -> {
                     if (own.filter(lock -> lock.coversLockOf(called)).isEmpty()) {
-                        found.accept(entry, called);
+                        found.add(new SelfCall(entry, called));
                     }
                 });
             }
         }));
         MethodReflection.typeHierarchy(type)
                 .forEach(each -> runIgnoringReadErrors(() -> List.of(each.getDeclaredConstructors()).forEach(
-                entry -> finder.searchFromEntryPoint(entry, "<init>", Type.getConstructorDescriptor(entry),
-                        called -> found.accept(entry, called)))));
+                entry -> searchFromEntryPoint(entry, "<init>", Type.getConstructorDescriptor(entry),
+                        called -> found.add(new SelfCall(entry, called))))));
+        return found;
+    }
+
+    /** Returns the methods that a bridge calls under another name, by their bridges. Only Kotlin has such bridges. */
+    Map<Method, Method> findRenamedOverrides() {
+        Map<Method, Method> found = new HashMap<>();
+        MethodReflection.allMethodsInHierarchy(type).stream().filter(Method::isBridge).forEach(bridge ->
+                runIgnoringReadErrors(() -> scanMethodBytecode(Type.getInternalName(bridge.getDeclaringClass()),
+                        bridge.getName() + Type.getMethodDescriptor(bridge), () -> new HashSet<>(Set.of(0)), call -> {
+                            if (call.beanSlots().contains(0) && !call.name().equals(bridge.getName())) {
+                                found.computeIfAbsent(bridge, absent -> resolveCalledMethod(call));
+                            }
+                        })));
+        return found;
     }
 
     private static void runIgnoringReadErrors(Runnable reading) {
         try {
             reading.run();
         } catch (RuntimeException | LinkageError unreadable) {
-            // A signature may name a missing class, for example. A search for warnings must not fail the startup.
+            // A signature may name a missing class, for example. That is no reason to fail the startup.
         }
     }
 

@@ -1,12 +1,12 @@
 /**
- * Checks, as beans are created, that every {@code @Locked} method is really locked, and warns of likely mistakes.
+ * Checks, as beans are created, that every {@code @Locked} method is really locked, and finds likely mistakes.
  *
  * <p>Read {@code LockedBeanAuditor} first. It has {@code LockedAnnotationScanner} find the annotations independently of
  * the lookup that the advice uses. {@code BeanProxyLayers} then checks that the advice chain of each annotated method
  * contains a lock, and the auditor fails the creation of a bean whose chains lack one.
  *
- * <p>Cases that may be intentional only log a warning, through {@code LockedBeanWarnings}. An example is a bean's call
- * to its own locked method, which {@code SelfInvocationFinder} finds in the class files.
+ * <p>Cases that may be intentional are findings of {@code LockedBeanChecks}, which a name can allow. An example is a
+ * bean's call to its own locked method, which {@code SelfInvocationFinder} finds in the class files.
  *
  * <p>This package depends on {@code locked} and {@code advice}. No other internal package depends on it.
  */

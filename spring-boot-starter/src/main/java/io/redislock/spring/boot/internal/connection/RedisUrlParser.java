@@ -3,7 +3,7 @@ package io.redislock.spring.boot.internal.connection;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.StaticCredentialsProvider;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
-import io.redislock.spring.boot.internal.properties.PropertyValueWarnings;
+import io.redislock.spring.boot.internal.properties.PropertyValueChecks;
 import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
@@ -69,7 +69,7 @@ final class RedisUrlParser {
                 sentinel ? "lacks the name of the primary" : "names a primary, but is not a Sentinel URL", FORMS);
 
         RedisURI settings = parseOptions("redis" + parts.group("variant"), options);
-        TIMEOUT.matcher(options).results().forEach(timeout -> PropertyValueWarnings
+        TIMEOUT.matcher(options).results().forEach(timeout -> PropertyValueChecks
                 .warnIfDurationLacksUnit("In redislock.connection.url, timeout", timeout.group(1)));
         settings.setCredentialsProvider(
                 parseLogin(Objects.requireNonNullElse(parts.group("login"), ""), username, password));

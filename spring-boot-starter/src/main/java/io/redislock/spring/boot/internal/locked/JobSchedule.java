@@ -85,15 +85,14 @@ final class JobSchedule {
                 .min(Comparator.naturalOrder());
     }
 
-    /** Whether this job is known to be triggered together with the other, or within the given time after it. */
-    boolean follows(JobSchedule other, Duration within) {
-        return isActive() && other.isActive()
-                && (drifts || other.drifts || other.gapsTo(this, within, 1).findAny().isPresent());
+    boolean isReadable() {
+        return !unreadable;
     }
 
-    /** Whether {@link #follows} may be wrong to say no. */
-    boolean isUnreadable() {
-        return unreadable;
+    /** Whether this job may be triggered together with the other, or within the given time after it. */
+    boolean mayFollow(JobSchedule other, Duration within) {
+        return unreadable || other.unreadable || drifts || other.drifts
+                || other.gapsTo(this, within, 1).findAny().isPresent();
     }
 
     /** With a {@code headStartNanos} of 1, a run at the same instant counts as the next. */

@@ -44,10 +44,14 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
             return advice;
         }
         Class<?> type = targetClass == null ? method.getDeclaringClass() : targetClass;
-        LockedMethod locked = ((LockPlaceholderInterceptor) advice.get(lockIndex)).lockedMethodFor(method, type);
+        LockedMethod locked = ((LockPlaceholderInterceptor) advice.get(lockIndex)).methods.of(method, type)
+                .orElse(null);
+        if (locked == null) {
+            return advice;
+        }
         locked.onNewProxy();
         advice.replaceAll(next -> next instanceof LockHoldingTransactionInterceptor transaction
-                ? transaction.forLockedMethod(locked::warnOfBlockingTransaction) : next);
+                ? transaction.forLockedMethod(() -> reportBlockingTransaction(locked.findings())) : next);
         // The lock should enclose the transaction. But it never moves past other advice, because authorization or a
         // retry may rely on being outside the lock.
         if (lockIndex > 0 && advice.get(lockIndex - 1) instanceof LockHoldingTransactionInterceptor) {
@@ -58,6 +62,25 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
         chain.add(locked);
         chain.addAll(insertBridges(advice.subList(lockIndex + 1, advice.size())));
         return List.of(new RepeatableChainInterceptor(type, chain));
+    }
+
+    private static void reportBlockingTransaction(Findings findings) {
+        findings.report(Mistake.BLOCKING_TRANSACTION,
+                "its transaction manager blocks, as those of JDBC and JPA do, so the transaction may run on an "
+                        + "event loop, and it ends before the result is subscribed to",
+                "Make it a plain @Transactional method without @Locked, and call it in "
+                        + "locks.withLockCallable(key, lock -> bean.method()) from a pipeline, or in "
+                        + "BlockingLocks.of(locks).withLock(key, lock -> bean.method()) from code that blocks.");
+    }
+
+    /** For the chain of a proxy in which this factory could not be installed. */
+    public static void checkLockIsOutermost(List<Object> advice, Findings findings) {
+        if (advice.stream().limit(Math.max(0, indexOfLockPlaceholder(advice)))
+                .anyMatch(outer -> outer != ExposeInvocationInterceptor.INSTANCE)) {
+            findings.report(Mistake.FROZEN_PROXY,
+                    "its proxy is frozen or no bean, so outer advice may skip the lock on a retry",
+                    "Use an ordinary proxy, or call withLock in the method.");
+        }
     }
 
     public static boolean chainContainsLock(AdvisedSupport proxy, Method method) {
@@ -106,7 +129,7 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
     /**
      * Marks the position of the lock in an advice chain, where the factory puts the {@link LockedMethod}. The
      * placeholder itself runs only if the factory could not be installed, because the proxy is frozen or is not a bean.
-     * The advice before the lock has then run already.
+     * The advice before the lock has then run already. It also fails the calls of a method with an invalid annotation.
      */
     record LockPlaceholderInterceptor(LockedMethods methods) implements MethodInterceptor {
 
@@ -117,22 +140,11 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
                     "a Spring proxy");
             Object target = call.getThis();
             Class<?> type = target == null ? call.getMethod().getDeclaringClass() : target.getClass();
-            LockedMethod method = lockedMethodFor(call.getMethod(), type);
+            LockedMethod method = methods.of(call.getMethod(), type).orElseThrow(methods.refusals()::failure);
             List<Object> advice = proxy.getInterceptorsAndDynamicInterceptionAdvice(call.getMethod(), type);
-            int lockIndex = indexOfLockPlaceholder(advice);
-            if (advice.subList(0, lockIndex).stream()
-                    .anyMatch(outer -> outer != ExposeInvocationInterceptor.INSTANCE)) {
-                method.warnings()
-                        .warnOnce("its proxy is frozen or no bean, so outer advice may skip the lock on a retry",
-                        "Use an ordinary proxy, or call withLock in the method.");
-            }
-            return method.invoke(
-                    new RepeatableInvocation(call, type,
-                            insertBridges(advice.subList(lockIndex + 1, advice.size()))));
-        }
-
-        LockedMethod lockedMethodFor(Method method, Class<?> type) {
-            return Objects.requireNonNull(methods.of(method, type), "matched by the pointcut");
+            checkLockIsOutermost(advice, method.findings());
+            return method.invoke(new RepeatableInvocation(call, type,
+                    insertBridges(advice.subList(indexOfLockPlaceholder(advice) + 1, advice.size()))));
         }
     }
 }

@@ -79,7 +79,7 @@ public record LockedAnnotationDeclaration(Method method, Method annotatedMethod,
      * The result is the same whether the method is called through an interface, a superclass or a bridge method, so it
      * can serve as a map key.
      */
-    static Method findMostSpecificMethod(Method method, Class<?> type) {
+    public static Method findMostSpecificMethod(Method method, Class<?> type) {
         // The generated method of a JDK proxy or a lambda has no annotations, parameter names or generic types, so an
         // interface's declaration is used.
         if (Proxy.isProxyClass(type) || ClassUtils.isLambdaClass(type)) {

@@ -7,6 +7,7 @@ import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
@@ -22,9 +23,11 @@ import org.springframework.expression.EvaluationException;
 import org.springframework.expression.ExpressionException;
 import org.springframework.expression.PropertyAccessor;
 import org.springframework.expression.TypeLocator;
+import org.springframework.expression.spel.ExpressionState;
 import org.springframework.expression.spel.SpelNode;
 import org.springframework.expression.spel.ast.BeanReference;
 import org.springframework.expression.spel.ast.InlineList;
+import org.springframework.expression.spel.ast.OpPlus;
 import org.springframework.expression.spel.ast.StringLiteral;
 import org.springframework.expression.spel.ast.VariableReference;
 import org.springframework.expression.spel.standard.SpelExpression;
@@ -50,7 +53,7 @@ final class LockedKey {
 
     private final Method method;
     private final SpelExpression expression;
-    private final LockedMethodWarnings warnings;
+    private final Findings findings;
     private final List<String> names;
     /** The parameter names where the annotation is written, which may be an interface or a superclass. */
     private final List<String> annotatedNames;
@@ -63,6 +66,10 @@ final class LockedKey {
     /** Whether it has a list of one, as in {@code 'order:' + {#id}}. */
     private final boolean hasBraces;
     private final boolean several;
+    /** If set, calls that share a key by mistake are dropped, instead of only waiting for each other. */
+    private final boolean skipIfBusy;
+    /** The parts of the key that Kotlin unboxes, with their value classes, until each has had a value. */
+    private final Map<SpelNode, Class<?>> unboxedParts = new ConcurrentHashMap<>();
     /** What the expression yielded at startup, or nothing if it has variables. */
     private final List<String> constantKeys;
 
@@ -70,10 +77,12 @@ final class LockedKey {
      * @param several whether a collection or an array stands for its elements, as in {@link Locked#keys()}
      * @throws LocksNotStartedException when it could never be a key
      */
-    LockedKey(Method method, Method annotated, String text, boolean several, LockedMethodWarnings warnings) {
-        this.method = method;
+    LockedKey(LockedAnnotationDeclaration declaration, String text, boolean several, Findings findings) {
+        Method annotated = declaration.annotatedMethod();
+        this.method = declaration.method();
+        this.skipIfBusy = declaration.locked().skipIfBusy();
         this.several = several;
-        this.warnings = warnings;
+        this.findings = findings;
         this.names = ParameterNames.of(method).orElse(List.of());
         this.annotatedNames = ParameterNames.of(annotated).orElse(List.of());
         this.positions = positions();
@@ -81,7 +90,7 @@ final class LockedKey {
         try {
             this.expression = new SpelExpressionParser().parseRaw(text);
         } catch (ExpressionException | IllegalArgumentException malformed) {
-            throw LockedMethod.refused(method, "the key is no expression: " + malformed.getMessage(),
+            throw findings.invalid("the key is no expression: " + malformed.getMessage(),
                     hasPlaceholder(text) ? NO_BEANS_OR_PROPERTIES
                             : "Write text in quotes, and arguments with a #: @Locked(\"'order:' + #id\").", malformed);
         }
@@ -93,10 +102,12 @@ final class LockedKey {
         List<String> variables = nodes(expression.getAST()).filter(VariableReference.class::isInstance)
                 .map(variable -> variable.toStringAST().substring(1)).toList();
         variables.forEach(this::requireArgument);
-        boolean readsArgument = variables.stream().anyMatch(positions::containsKey);
-        literals.forEach(literal -> warnIfNotMeantLiterally(literal, readsArgument));
+        literals.forEach(literal -> checkMeantLiterally(literal, variables));
         this.constantKeys = variables.isEmpty() ? requireQuotes() : List.of();
         UnresolvableReferenceFinder.findIn(expression.getAST()).ifPresent(this::refuseReference);
+        operands(expression.getAST()).forEach(part -> KotlinValueClassKeyInspector
+                .findDeclaredValueClass(method, positions, part.toStringAST())
+                .ifPresent(box -> unboxedParts.put(part, box)));
     }
 
     List<String> constantKeys() {
@@ -116,8 +127,9 @@ final class LockedKey {
         KeyExpressionMistakeDetector parts = new KeyExpressionMistakeDetector(hasBraces);
         EvaluationContext context = context(arguments, parts);
         List<String> keys = several ? each(context, parts)
-                : List.of(checked(expression.getValue(context, String.class), parts));
+                : List.of(checked(expression.getValue(context, String.class), context, parts));
         parts.findBoxedValueClassFields(keys).forEach(this::warnOfValueClass);
+        unboxedParts.forEach((part, box) -> checkUnboxed(part, box, part.getValue(new ExpressionState(context))));
         return keys;
     }
 
@@ -128,7 +140,7 @@ final class LockedKey {
             if (parts.hasConvertedCollectionToText()) {
                 throw badKey("joins a collection or an array into one key. " + LOCK_EACH, null);
             }
-            keys.add(checked(key, parts));
+            keys.add(checked(key, context, parts));
         }
         return keys;
     }
@@ -140,7 +152,7 @@ final class LockedKey {
         return value instanceof Collection<?> collection ? collection : CollectionUtils.arrayToList(value);
     }
 
-    private String checked(@Nullable String key, KeyExpressionMistakeDetector parts) {
+    private String checked(@Nullable String key, EvaluationContext context, KeyExpressionMistakeDetector parts) {
         if (key == null) {
             throw badKey("is null: " + expression.getExpressionString(), null);
         }
@@ -154,16 +166,19 @@ final class LockedKey {
                     + "differ between processes", remedy);
         }
         for (Class<?> type : parts.findClassesWithIdentityHash(key)) {
-            warnOfKey("the key contains the identity hash of a " + type.getTypeName()
+            report(Mistake.IDENTITY_KEY, true, "the key contains the identity hash of a " + type.getTypeName()
                             + ", so each instance has a lock of its own",
                     "Use a text that depends only on its content, such as #id.toStringUtf8() for a ByteString.");
         }
-        if (!spellsNull && parts.keyContainsNullValue(key)) {
-            warnOfKey("a null in the key is read as the text \"null\", so all such calls share a lock",
+        boolean dropsCalls = skipIfBusy && key.contains("null")
+                && operands(expression.getAST()).anyMatch(part -> part.getValue(new ExpressionState(context)) == null);
+        if (dropsCalls || !spellsNull && parts.keyContainsNullValue(key)) {
+            report(Mistake.NULL_KEY, dropsCalls,
+                    "a null in the key is read as the text \"null\", so all such calls share a lock",
                     "Reject the null before the call, or name a default: (#id ?: 'none').");
         }
         if (parts.keyContainsAsyncValue(key)) {
-            warnOfKey(
+            report(Mistake.ASYNC_KEY, true,
                     "a publisher or future is part of the key, which gets a name such as MonoJust and no value",
                     "Take the value as the argument: id.flatMap(bean::method) in another bean.");
         }
@@ -171,8 +186,8 @@ final class LockedKey {
                 + type.getTypeName() + ", while a key that is concatenated in code contains its toString(), and so is "
                 + "another lock", "Call name(), which keeps this key, or toString(), and do the same everywhere."));
         if (parts.mayHaveConvertedCollectionToText()) {
-            warnOfKey("a collection or an array is joined into one key, so its elements are not locked",
-                    LOCK_EACH);
+            report(Mistake.COLLECTION_KEY, parts.hasConvertedCollectionToText(),
+                    "a collection or an array is joined into one key, so its elements are not locked", LOCK_EACH);
         }
         return key;
     }
@@ -188,8 +203,22 @@ final class LockedKey {
                 "For the same key in both cases, declare override fun toString() = " + name + ".toString()" + unwrap);
     }
 
+    private void checkUnboxed(SpelNode part, Class<?> box, @Nullable Object value) {
+        if (value != null && unboxedParts.remove(part) != null
+                && KotlinValueClassKeyInspector.printsOtherText(box, value)) {
+            warnOfKey("the key contains the underlying value of the value class " + box.getName() + ", while a key "
+                    + "that is concatenated in code contains its toString(), and so is another lock",
+                    "Let its toString() return the underlying value. Or write " + part.toStringAST()
+                            + ".toString(), which keeps this key, and use the underlying value in code.");
+        }
+    }
+
     private void warnOfKey(String finding, String remedy) {
-        warnings.warnOnce(finding, remedy + " " + KeyChange.WARNING + ".");
+        report(Mistake.AMBIGUITY, false, finding, remedy);
+    }
+
+    private void report(Mistake mistake, boolean certain, String finding, String remedy) {
+        findings.report(mistake, certain, finding, remedy + " " + KeyChange.WARNING + ".");
     }
 
     private IllegalArgumentException badKey(String why, @Nullable Exception cause) {
@@ -249,9 +278,15 @@ final class LockedKey {
                 IntStream.range(0, node.getChildCount()).mapToObj(node::getChild).flatMap(LockedKey::nodes));
     }
 
+    /** The parts of a concatenation. */
+    private static Stream<SpelNode> operands(SpelNode node) {
+        return !(node instanceof OpPlus) ? Stream.of(node)
+                : IntStream.range(0, node.getChildCount()).mapToObj(node::getChild).flatMap(LockedKey::operands);
+    }
+
     private void requireArgument(String name) {
         if (!ALWAYS_KNOWN.contains(name) && !positions.containsKey(name)) {
-            throw LockedMethod.refused(method, "the method has no argument " + name, ParameterNames.of(method)
+            throw findings.invalid("the method has no argument " + name, ParameterNames.of(method)
                     .map(known -> "Its arguments are: " + String.join(", ", known) + ".").orElse(NO_NAMES), null);
         }
         int own = positions.getOrDefault(name, -1);
@@ -264,20 +299,24 @@ final class LockedKey {
     }
 
     private void refuseReference(SpelNode reference) {
-        throw LockedMethod.refused(method, "the key cannot read " + reference.toStringAST(),
+        throw findings.invalid("the key cannot read " + reference.toStringAST(),
                 reference instanceof BeanReference ? NO_BEANS_OR_PROPERTIES
                         : "Unlike that of @Cacheable, this key has no root object. It can use arguments (#id or #a0), "
                                 + "text in quotes ('order:') and static members (T(com.acme.Keys).ORDER).", null);
     }
 
-    private void warnIfNotMeantLiterally(String literal, boolean readsArgument) {
+    private void checkMeantLiterally(String literal, List<String> variables) {
         String finding = WireText.shown(literal) + " in the key is taken literally";
+        boolean constantInBraces = variables.stream().noneMatch(positions::containsKey) // else a hash tag
+                && allNames().anyMatch(name -> isInBraces(name, literal));
+        boolean dropsCalls = skipIfBusy && (constantInBraces
+                || allNames().anyMatch(name -> literal.contains("#" + name) && !variables.contains(name)));
         if (hasPlaceholder(literal)) {
-            warnOfKey(finding, NO_BEANS_OR_PROPERTIES);
+            report(Mistake.LITERAL_KEY, dropsCalls, finding, NO_BEANS_OR_PROPERTIES);
         } else if (literal.contains("#{") || allNames().anyMatch(name -> literal.contains("#" + name))) {
-            warnOfKey(finding, OUTSIDE_THE_QUOTES);
-        } else if (!readsArgument && allNames().anyMatch(name -> isInBraces(name, literal))) { // else a hash tag
-            warnOfKey(finding + ", so all calls share one lock", OUTSIDE_THE_QUOTES);
+            report(Mistake.LITERAL_KEY, dropsCalls, finding, OUTSIDE_THE_QUOTES);
+        } else if (constantInBraces) {
+            report(Mistake.LITERAL_KEY, dropsCalls, finding + ", so all calls share one lock", OUTSIDE_THE_QUOTES);
         }
     }
 
@@ -305,10 +344,12 @@ final class LockedKey {
             return evaluate(new Object[method.getParameterCount()]);
         } catch (ExpressionException unquoted) {
             String text = expression.getExpressionString();
-            throw LockedMethod.refused(method, "the key cannot be evaluated: " + unquoted.getMessage(),
+            throw findings.invalid("the key cannot be evaluated: " + unquoted.getMessage(),
                     refersToBean() ? NO_BEANS_OR_PROPERTIES
                             : "If " + text + " is the key itself, put it in quotes: @Locked(\"'" + text + "'\").",
                     unquoted);
+        } catch (IllegalArgumentException badKey) {
+            throw new LocksNotStartedException(String.valueOf(badKey.getMessage()), "Correct the key.", badKey);
         }
     }
 }

@@ -1,18 +1,20 @@
 package io.redislock.spring.boot.internal.locked;
 
+import io.redislock.spring.boot.internal.Refusals;
 import java.lang.reflect.Method;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BooleanSupplier;
 
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.Locked;
-import org.jspecify.annotations.Nullable;
+import java.util.stream.Stream;
 import org.springframework.aop.support.StaticMethodMatcherPointcutAdvisor;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.SmartInitializingSingleton;
-import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
 
@@ -21,22 +23,24 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
 
     public static final String BEAN_NAME = "lockedMethods";
 
-    /** By class, since a subclass may add the interface that has the annotation to a method that it inherits. */
-    private final Map<Class<?>, Map<Method, LockedMethod>> classes = new ConcurrentHashMap<>();
+    /**
+     * By class, since a subclass may add the interface that has the annotation to a method that it inherits. The value
+     * is empty for an invalid annotation, which exists only until the startup fails.
+     */
+    private final Map<Class<?>, Map<Method, Optional<LockedMethod>>> classes = new ConcurrentHashMap<>();
     /** Shared by subclasses, so that each warning is logged once. */
-    private final Map<LockedAnnotationDeclaration, LockedMethod> methods = new ConcurrentHashMap<>();
-    private final SharedJobKeyWarning sharedJobKeys = new SharedJobKeyWarning();
+    private final Map<LockedAnnotationDeclaration, Optional<LockedMethod>> methods = new ConcurrentHashMap<>();
+    private final SharedJobKeys sharedJobKeys = new SharedJobKeys();
     private final ObjectProvider<ReactiveRedisLocks> locksProvider;
-    private final LazyLocksBeanLookup locks;
-    private final Environment environment;
+    private final LockedMethodParser parser;
     private final BooleanSupplier on;
 
     /** @param on asked only once a class has a locked method */
-    public LockedMethods(ObjectProvider<ReactiveRedisLocks> locks, Environment environment, BooleanSupplier on) {
+    public LockedMethods(ObjectProvider<ReactiveRedisLocks> locks, Environment environment, BooleanSupplier on,
+            Refusals refusals) {
         this.on = on;
         this.locksProvider = locks;
-        this.locks = new LazyLocksBeanLookup(locks::getObject);
-        this.environment = environment;
+        this.parser = new LockedMethodParser(new LazyLocksBeanLookup(locks::getObject), environment, refusals);
         setClassFilter(type -> !in(type).isEmpty());
         setAdvice(new LockedAdviceChainFactory.LockPlaceholderInterceptor(this));
         setOrder(Ordered.LOWEST_PRECEDENCE - 1); // around transactions, which by default come last
@@ -44,12 +48,12 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
 
     @Override
     public void afterSingletonsInstantiated() {
-        locks.onStartupFinished();
+        parser.locks().onStartupFinished();
     }
 
     @Override
     public boolean matches(Method method, Class<?> targetClass) {
-        return of(method, targetClass) != null;
+        return in(targetClass).containsKey(LockedAnnotationDeclaration.findMostSpecificMethod(method, targetClass));
     }
 
     /** Fails as the lookup of a first call would, but does not keep the bean for that call. */
@@ -57,39 +61,40 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
         locksProvider.getObject();
     }
 
-    public void warnIfJobsShareKey(String beanName, Class<?> targetClass) {
-        for (LockedMethod method : classes.getOrDefault(targetClass, Map.of()).values()) {
-            SharedJobKeyWarning.Job job = method.job();
-            if (job != null) {
-                sharedJobKeys.warnIfKeyIsShared(beanName, job);
-            }
-        }
+    public void checkJobsOfBean(String beanName, Class<?> targetClass) {
+        jobsAmong(classes.getOrDefault(targetClass, Map.of())).forEach(job -> sharedJobKeys.checkAndAdd(beanName, job));
     }
 
-    @Nullable LockedMethod of(Method method, Class<?> targetClass) {
-        return in(targetClass).get(LockedAnnotationDeclaration.findMostSpecificMethod(method, targetClass));
+    private static Stream<Job> jobsAmong(Map<Method, Optional<LockedMethod>> methods) {
+        return methods.values().stream().flatMap(method -> method.map(LockedMethod::job).stream());
     }
 
-    /** Looks at all methods of the class, so that a mistake in any of them fails the creation of the bean. */
-    private Map<Method, LockedMethod> in(Class<?> type) {
-        Map<Method, LockedMethod> known = classes.get(type);
+    /** Only for a method that {@link #matches}. */
+    Optional<LockedMethod> of(Method method, Class<?> targetClass) {
+        return Objects.requireNonNull(
+                in(targetClass).get(LockedAnnotationDeclaration.findMostSpecificMethod(method, targetClass)));
+    }
+
+    Refusals refusals() {
+        return parser.refusals();
+    }
+
+    /** Looks at all methods of the class, so that a mistake in any of them is found when the bean is created. */
+    private Map<Method, Optional<LockedMethod>> in(Class<?> type) {
+        Map<Method, Optional<LockedMethod>> known = classes.get(type);
         if (known != null) { // not computeIfAbsent, because asking whether locks are on may create other beans
             return known;
         }
-        Map<Method, LockedMethod> found = new HashMap<>();
+        Map<Method, Optional<LockedMethod>> found = new HashMap<>();
         Map<Method, LockedAnnotationDeclaration> declared = LockedAnnotationDeclaration.findAllIn(type);
         if (!declared.isEmpty() && on.getAsBoolean()) {
-            declared.forEach((method, declaration) -> found.put(method, methods.computeIfAbsent(declaration,
-                    added -> new LockedMethod(added, locks, environment::resolveRequiredPlaceholders,
-                            this::methodsFinishOnCancel))));
-            found.values().forEach(method -> method.warnIfRetryIsSkipped(type));
+            declared.forEach((method, lock) -> found.put(method, methods.computeIfAbsent(lock, parser::parse)));
+            jobsAmong(found).forEach(job -> SkippedRetryCheck.check(job, type));
+            if (!declared.values().stream().allMatch(lock -> LockedMethodParser.isOverridable(lock.method()))) {
+                throw refusals().failure(); // no proxy could keep the rest of the startup from calling it unlocked
+            }
         }
         classes.put(type, found);
         return found;
-    }
-
-    /** Read from the environment, because a test slice has no {@code RedisLockProperties} bean. */
-    private boolean methodsFinishOnCancel() {
-        return Binder.get(environment).bind("redislock.finish-methods-on-cancel", Boolean.class).orElse(false);
     }
 }

@@ -23,19 +23,19 @@ final class UnlockedResponseBodyWarning {
      * Each result is examined at run time, because the type {@code ServerResponse} does not reveal the type of its
      * body, and a {@code Resource} may be in memory. WebFlux must be on the class path.
      */
-    static void warnIfBodyIsReadLater(@Nullable Object result, LockedMethodWarnings warnings) {
+    static void warnIfBodyIsReadLater(@Nullable Object result, Findings findings) {
         Object body = result instanceof EntityResponse<?> functional ? functional.entity()
                 : result instanceof HttpEntity<?> entity ? entity.getBody() : result;
         // A scalar publisher, such as Mono.just, has no work left to do, so only its value matters.
         Object content = body instanceof Fuseable.ScalarCallable<?> scalar ? valueOf(scalar) : body;
         if (isChangeableFile(content instanceof ResourceRegion region ? region.getResource() : content)) {
-            warnings.warnUnlessSuppressed(LockedMethodWarnings.LATE_BODY,
+            findings.report(Mistake.LATE_BODY,
                     "it returns a file, which is read after the lock is released",
                     "Return the file's content, as a byte[] or a Flux of them, or let writers replace the file by "
                             + "renaming a new one.");
         } else if (content != null
                 && ReactiveAdapterRegistry.getSharedInstance().getAdapter(content.getClass()) != null) {
-            warnings.warnUnlessSuppressed(LockedMethodWarnings.LATE_BODY,
+            findings.report(Mistake.LATE_BODY,
                     "the body of its response is a publisher, which runs after the lock is released",
                     "Do the work first, as in work().flatMap(value -> ok().bodyValue(value)), or move @Locked to a "
                             + "method of another bean that returns that publisher.");

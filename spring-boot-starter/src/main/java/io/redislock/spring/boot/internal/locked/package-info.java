@@ -8,6 +8,9 @@
  * {@code ReactiveRedisLocks} bean only at its first call, from {@code LazyLocksBeanLookup}, which keeps the creation of
  * that bean off the event loops.
  *
+ * <p>{@code LockedMethodParser} checks each annotation. Every check reports to the method's {@code Findings}, and the
+ * table in {@code Mistake} decides between a warning and a refusal.
+ *
  * <p>Each of the following packages of the starter depends only on packages that come later in the list:
  * <ol>
  * <li>{@code audit} fails the creation of a bean whose advice chains lack a lock.

@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.internal.locked;
 
+import io.redislock.spring.boot.internal.Refusals;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.List;
@@ -20,7 +21,6 @@ import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
-import org.springframework.core.annotation.MergedAnnotation;
 import org.springframework.util.ClassUtils;
 import reactor.core.publisher.Mono;
 
@@ -93,12 +93,7 @@ class LockedKeyTest {
         return Stream.of(
                 arguments("'order:' + #id", null, "order:null", "?:"),
                 arguments("'order:' + #id.part", new Composite(null), "order:null", "?:"),
-                arguments("#id", List.of(1, 2), "1,2", "joined into one key"),
-                arguments("'order:' + #id", new int[] {1, 2}, "order:1,2", "joined into one key"),
-                arguments("'order:' + #id.part", new Composite(Set.of(1)), "order:1", "joined into one key"),
-                arguments("'order:' + {#id}", List.of(1, 2), "order:1,2", "joined into one key"),
-                arguments("'order:' + #id", Mono.just(7), "order:MonoJust", "publisher or future"),
-                arguments("'order:' + #id.toString()", Mono.just(7), "order:MonoJust", "publisher or future"),
+                arguments("'order:' + #id", Map.of(1, 2), "order:{1=2}", "joined into one key"),
                 arguments("'' + #id", new Hashed(), Hashed.class.getName() + "@7", "hash code"),
                 arguments("'depot:' + #id", Depot.NORTH, "depot:NORTH", "name()"),
                 arguments("#id", Depot.NORTH, "NORTH", Depot.class.getName()),
@@ -123,6 +118,23 @@ class LockedKeyTest {
         assertThat(log).containsOnlyOnce("Renaming.pay").contains(warning);
     }
 
+    static Stream<Arguments> joinedOrAsynchronous() {
+        return Stream.of(
+                arguments("#id", List.of(1, 2), "joined into one key"),
+                arguments("'order:' + #id", new int[] {1, 2}, "joined into one key"),
+                arguments("'order:' + #id.part", new Composite(Set.of(1)), "joined into one key"),
+                arguments("'order:' + {#id}", List.of(1, 2), "joined into one key"),
+                arguments("'order:' + #id", Mono.just(7), "publisher or future"),
+                arguments("'order:' + #id.toString()", Mono.just(7), "publisher or future"));
+    }
+
+    @ParameterizedTest
+    @MethodSource("joinedOrAsynchronous")
+    void collectionOrPublisherIsRejected(String expression, Object id, String reason) {
+        assertThatIllegalArgumentException().isThrownBy(() -> key(expression).of(new Object[] {id}))
+                .withMessageContainingAll("Renaming.pay", reason);
+    }
+
     static Stream<Arguments> ownTextsWithAnIdentityHash() {
         return Stream.of(
                 arguments("'order:' + #id", new Bytes(7)),
@@ -133,12 +145,14 @@ class LockedKeyTest {
 
     @ParameterizedTest
     @MethodSource("ownTextsWithAnIdentityHash")
-    void identityHashInAnOwnToStringIsKeptWithOneWarning(String expression, Object id, CapturedOutput log) {
-        LockedKey key = key(expression);
+    void identityHashInAnOwnToStringIsRejected(String expression, Object id) {
+        assertThatIllegalArgumentException().isThrownBy(() -> key(expression).of(new Object[] {id}))
+                .withMessageContainingAll("Renaming.pay", "identity hash", Bytes.class.getName());
+    }
 
-        assertThat(key.of(new Object[] {id})).isEqualTo(key.of(new Object[] {id}))
-                .singleElement().asString().contains("<Bytes@");
-        assertThat(log).containsOnlyOnce("Renaming.pay").contains("identity hash", Bytes.class.getName());
+    @Test
+    void collectionThatTheKeyJoinsItselfIsKept() {
+        assertThat(key("T(String).join('/', #id)").of(new Object[] {List.of("a", "b")})).containsExactly("a/b");
     }
 
     static Stream<Arguments> sound() {
@@ -155,6 +169,7 @@ class LockedKeyTest {
                 arguments("'order:' + #id", "null,java.lang.Object@1f", "order:null,java.lang.Object@1f"),
                 arguments("'order:' + (#id ?: 'none')", null, "order:none"),
                 arguments("'order:' + #id[0]", List.of(1, 2), "order:1"),
+                arguments("'order:' + #id.size()", List.of(1, 2), "order:2"),
                 arguments("#id ?: #root.methodName", 7, "7"),
                 arguments("#id > 0 ? #id : methodName", 7, "7"),
                 arguments("#root?.methodName ?: #id", 7, "7"),
@@ -265,9 +280,8 @@ class LockedKeyTest {
     }
 
     private static LockedKey key(Method method, String expression, boolean several) {
-        Method annotated = LockedAnnotationDeclaration.findAllIn(Renaming.class).get(method).annotatedMethod();
-        return new LockedKey(method, annotated, expression, several,
-                new LockedMethodWarnings(method, MergedAnnotation.of(Locked.class).synthesize()));
+        LockedAnnotationDeclaration lock = LockedAnnotationDeclaration.findAllIn(Renaming.class).get(method);
+        return new LockedKey(lock, expression, several, new Findings(method, lock.locked(), new Refusals()));
     }
 
     interface Orders {

@@ -3,19 +3,24 @@ package io.redislock.spring.boot.internal.properties;
 import io.redislock.internal.protocol.KeyChange;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.spring.boot.internal.LocksNotStartedException;
+import io.redislock.spring.boot.internal.Refusals;
 import java.time.Duration;
 import java.util.regex.Pattern;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
-import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.core.env.Environment;
 
-/** Warns of property values that are valid, but probably not what their author intended. */
-public final class PropertyValueWarnings {
+/** Finds property values that are valid, but probably not what their author intended. */
+public final class PropertyValueChecks {
 
     private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
     private static final Pattern NONZERO_NUMBER = Pattern.compile("\\+?0*[1-9]\\d*");
+    private static final Pattern BELOW_1000 = Pattern.compile("\\+?0*[1-9]\\d{0,2}");
+    /** For the other durations, such as a retry delay, less than a second is ordinary. */
+    private static final Pattern RARELY_BELOW_A_SECOND =
+            Pattern.compile("redislock\\.(.*expiry|auto-renew|wait-at-most|single-flight-wait|drain-timeout)");
     private static final Pattern INVISIBLE_CHARACTER = Pattern.compile("[\\p{Z}\\p{Cc}\\p{Cf}]");
     private static final Pattern QUOTE = Pattern.compile("[\"'`\\p{Pi}\\p{Pf}]");
     /**
@@ -35,21 +40,34 @@ public final class PropertyValueWarnings {
      * contains a comma, a semicolon or a bar, as in {@code a;b}, or has a leftover bracket or brace, as in {@code [a}.
      */
     private static final Pattern LIST_SYNTAX = Pattern.compile("[,;|]|^\\[|]$|^\\{[^}]*$|^[^{]*}$");
+    private static final String NO_UNIT = "%1$s=%2$s has no unit and is read as %2$s milliseconds.";
+    private static final String ADD_UNIT = "Write %1$sms, or %1$ss for seconds.";
     private static final String WRONG_ENCODING = "text that was read in the wrong encoding";
     private static final String ENCODING_REMEDY = "Spring Boot reads .properties files as ISO-8859-1: use \\uXXXX "
             + "escapes or YAML. Environment variables need a UTF-8 locale.";
 
-    private PropertyValueWarnings() {
+    private PropertyValueChecks() {
     }
 
-    public static void warnIfDurationLacksUnit(Environment environment, String name) {
-        warnIfDurationLacksUnit(name, Binder.get(environment).bind(name, String.class).orElse(""));
+    public static boolean lacksUnit(String duration) {
+        return NONZERO_NUMBER.matcher(duration).matches();
+    }
+
+    public static boolean looksLikeSeconds(String duration) {
+        return BELOW_1000.matcher(duration).matches();
+    }
+
+    public static void checkUnit(String name, String value, Refusals refusals) {
+        if (looksLikeSeconds(value) && RARELY_BELOW_A_SECOND.matcher(name).matches()) {
+            refusals.add(new LocksNotStartedException(NO_UNIT.formatted(name, value), ADD_UNIT.formatted(value), null));
+        } else {
+            warnIfDurationLacksUnit(name, value);
+        }
     }
 
     public static void warnIfDurationLacksUnit(String name, String value) {
-        if (NONZERO_NUMBER.matcher(value).matches()) {
-            LOG.warn("%1$s=%2$s has no unit and is read as %2$s milliseconds. Write %2$sms, or %2$ss for seconds."
-                    .formatted(name, value));
+        if (lacksUnit(value)) {
+            LOG.warn(NO_UNIT.formatted(name, value) + " " + ADD_UNIT.formatted(value));
         }
     }
 

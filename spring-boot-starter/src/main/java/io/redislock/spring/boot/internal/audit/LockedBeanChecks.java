@@ -1,0 +1,147 @@
+package io.redislock.spring.boot.internal.audit;
+
+import io.redislock.spring.boot.internal.Refusals;
+import io.redislock.spring.boot.internal.locked.Findings;
+import io.redislock.spring.boot.internal.locked.LockedAdviceChainFactory;
+import io.redislock.spring.boot.internal.locked.LockedAnnotationDeclaration;
+import io.redislock.spring.boot.internal.locked.LockedMethods;
+import io.redislock.spring.boot.internal.locked.Mistake;
+import java.lang.reflect.Method;
+import java.lang.reflect.Proxy;
+import java.util.Arrays;
+import java.util.Map;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import org.springframework.aop.framework.AdvisedSupport;
+import org.springframework.aot.AotDetector;
+import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.core.NativeDetector;
+import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.stereotype.Controller;
+import org.springframework.util.ClassUtils;
+
+/** Finds the mistakes that show only in the bean of a {@code @Locked} method, and that its author may intend. */
+final class LockedBeanChecks {
+
+    private final ConfigurableListableBeanFactory beans;
+    private final Refusals refusals;
+    private final Set<Class<?>> examinedClasses = ConcurrentHashMap.newKeySet();
+    private final Map<Method, Findings> findingsByMethod = new ConcurrentHashMap<>();
+    // These maps name the controller and the declarative HTTP client that have a locked method. If both inherit the
+    // same one, the controller would wait for the lock that its client holds. Any generated JDK proxy counts as such a
+    // client.
+    private final Map<Method, String> controllers = new ConcurrentHashMap<>();
+    private final Map<Method, String> clients = new ConcurrentHashMap<>();
+
+    LockedBeanChecks(ConfigurableListableBeanFactory beans, Refusals refusals) {
+        this.beans = beans;
+        this.refusals = refusals;
+    }
+
+    private Findings findingsOf(LockedAnnotationDeclaration lock) {
+        return findingsByMethod.computeIfAbsent(lock.method(), method -> new Findings(method, lock.locked(), refusals));
+    }
+
+    /** A class that has passed is not examined again, so further instances of a prototype bean add little cost. */
+    void check(String name, BeanProxyLayers bean) {
+        if (bean.delegatesToAnotherBean()) {
+            return;
+        }
+        beans.getBean(LockedMethods.BEAN_NAME, LockedMethods.class)
+                .checkJobsOfBean(name, bean.innermostTarget().getClass());
+        Class<?> type = ClassUtils.getUserClass(bean.innermostTarget());
+        if (examinedClasses.contains(type)) {
+            return;
+        }
+        boolean generated = Proxy.isProxyClass(type);
+        Map<Method, LockedAnnotationDeclaration> locks = LockedAnnotationDeclaration.findAllIn(type);
+        for (LockedAnnotationDeclaration lock : locks.values()) {
+            if (generated || AnnotatedElementUtils.hasAnnotation(type, Controller.class)) {
+                (generated ? clients : controllers).put(lock.annotatedMethod(), name);
+                warnIfClientAndControllerLock(lock);
+            }
+            MessageListenerCheck.check(lock.method(), findingsOf(lock));
+            bean.proxyConfigurations().filter(AdvisedSupport::isFrozen)
+                    .map(proxy -> proxy.getInterceptorsAndDynamicInterceptionAdvice(lock.method(), type))
+                    .forEach(advice -> LockedAdviceChainFactory.checkLockIsOutermost(advice, findingsOf(lock)));
+            if (!generated && isAnnotationHiddenFromAot(name, type, lock)) {
+                findingsOf(lock).report(Mistake.NATIVE_IMAGE, "the declared type of the bean '" + name + "' does not "
+                        + "show the annotation, so a native image would run the method without its lock",
+                        "Let the @Bean method return " + type.getSimpleName() + ".");
+            }
+        }
+        if (!NativeDetector.inNativeImage()) {
+            checkCallsOnThis(type, !(bean.layers().get(0) instanceof Proxy), locks);
+        }
+        examinedClasses.add(type);
+    }
+
+    /**
+     * Besides the calls in the source, there are those of bridge methods. If a Kotlin override has a value class in
+     * place of a type parameter, it gets another name than its bridge. Spring takes the two for unrelated methods, so
+     * an annotation on one does not lock the calls of the other.
+     *
+     * @param subclassed whether the proxy is a subclass. Any other can be called only through its interfaces.
+     */
+    private void checkCallsOnThis(Class<?> type, boolean subclassed, Map<Method, LockedAnnotationDeclaration> locks) {
+        SelfInvocationFinder finder = new SelfInvocationFinder(type, subclassed);
+        finder.findSelfCalls().forEach(call -> findingsOf(call.lock()).report(Mistake.SELF_CALL,
+                (call.caller() instanceof Method caller ? ClassUtils.getQualifiedMethodName(caller)
+                        : "the constructor of " + call.caller().getName())
+                        + " calls it on this, not through the proxy, so it runs without its lock",
+                "Move it to another bean, or call it on an injected @Lazy reference to this bean. If the caller "
+                        + "always means the same key, give it the same @Locked."));
+        finder.findRenamedOverrides().forEach((bridge, override) -> {
+            // Spring would resolve the bridge to any overload that has its name.
+            var generic = locks.values().stream().filter(lock -> hasSameSignature(lock.annotatedMethod(), bridge))
+                    .findFirst().orElse(null);
+            var direct = locks.get(LockedAnnotationDeclaration.findMostSpecificMethod(override, type));
+            var only = generic == null ? direct : direct == null && subclassed ? generic : null;
+            if (only != null) {
+                findingsOf(only).report(Mistake.SELF_CALL, "the override in " + type.getSimpleName() + " has a value "
+                        + "class in place of a type parameter, so " + (generic == null
+                                ? "calls through the generic supertype" : "direct calls of that override")
+                        + " run without the lock", "Lock in the function's body instead.");
+            }
+        });
+    }
+
+    private static boolean hasSameSignature(Method one, Method other) {
+        return one.getName().equals(other.getName())
+                && Arrays.equals(one.getParameterTypes(), other.getParameterTypes());
+    }
+
+    /** In a circular reference, Spring registers the unproxied object as a job or listener. */
+    void checkCircularBean(String name, Class<?> type) {
+        for (LockedAnnotationDeclaration lock : LockedAnnotationDeclaration.findAllIn(type).values()) {
+            new UnproxiedJobOrListener(type, beans).annotationsThatCall(lock.annotatedMethod()).forEach(annotation ->
+                    findingsOf(lock).report(Mistake.CIRCULAR_LISTENER, "the bean '" + name + "' is in a circular "
+                            + "reference, so " + annotation + " would call it without its proxy",
+                            "Add @Lazy where the bean is injected, or move the method to another bean."));
+        }
+    }
+
+    private void warnIfClientAndControllerLock(LockedAnnotationDeclaration lock) {
+        String controller = controllers.get(lock.annotatedMethod());
+        String client = clients.get(lock.annotatedMethod());
+        if (controller != null && client != null) {
+            findingsOf(lock).report(Mistake.HTTP_CLIENT,
+                    "the controller '" + controller + "' and the client '"
+                    + client + "' both inherit the annotation, so the server waits for the lock that its caller holds",
+                    "Move @Locked from the interface to the controller.");
+        }
+    }
+
+    /**
+     * Ahead-of-time processing registers reflection hints only for a bean's declared type, so a native image would miss
+     * an annotation that is only on the implementation. The check runs only on a JVM with
+     * {@code spring.aot.enabled=true}.
+     */
+    private boolean isAnnotationHiddenFromAot(String name, Class<?> type, LockedAnnotationDeclaration lock) {
+        Class<?> declared = AotDetector.useGeneratedArtifacts() && !NativeDetector.inNativeImage()
+                && beans.containsBeanDefinition(name) ? beans.getBeanDefinition(name).getResolvableType().resolve()
+                : null;
+        return declared != null && declared.isAssignableFrom(type)
+                && !lock.annotatedMethod().getDeclaringClass().isAssignableFrom(declared);
+    }
+}
