@@ -84,14 +84,12 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
             return closing.mustRejectAcquisition(nested)
                     ? refusal(key, nested ? null : caller.enclosingRunningScope(), context)
                     : call.admitAndSend(table.admission(), key,
-                            CallOrigin.ofAcquisition(nested || caller.hasAdmissionPriority()), this::replicated);
+                            CallOrigin.ofAcquisition(nested || caller.hasAdmissionPriority()),
+                            needsReplicas(context) ? this::replicated : (command, within) -> command);
         }
 
         /** Waits no longer than the key lasts: after that, the release could hit another caller with this value. */
         private Mono<Answer<TakeReply>> replicated(Mono<Answer<TakeReply>> command, Duration within) {
-            if (!RequiredReplicas.areRequiredBy(defaults)) {
-                return command;
-            }
             Validity validity = Validity.ofCommandSentNow(clock, expiry);
             Supplier<Duration> left = clock.startCountdown(Collections.min(List.of(within, validity.remaining(clock))));
             return command.flatMap(answer -> answer.reply() != TakeReply.TAKEN ? Mono.just(answer)
@@ -165,7 +163,7 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
 
     Mono<Boolean> extend(LockKey key, String value, Duration expiry) {
         Duration timeout = defaults.commandTimeout();
-        return signals.publishOnScheduler(key, reported(CallKind.RENEW_OR_RELEASE, key, ifOpen(key, Mono.defer(() -> {
+        Mono<Boolean> extension = Mono.deferContextual(context -> {
             leases.excludeValueFromReplay(key, value);
             Validity ifDone = Validity.ofCommandSentNow(clock, expiry);
             Supplier<Duration> left = clock.startCountdown(timeout);
@@ -176,10 +174,17 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
                 leases.excludeValueFromReplay(key, value);
                 table.expirySet(key, value, ifDone);
                 changedHere(key, true);
-                return !RequiredReplicas.areRequiredBy(defaults) ? Mono.just(true) : replicaWait(key, value, left.get())
+                return !needsReplicas(context) ? Mono.just(true) : replicaWait(key, value, left.get())
                         .awaitAcrossReconnects(answer, expiry, null).map(OwnedReply.DONE::equals);
             });
-        }))).onErrorMap(failure -> Unavailable.unavailable(key, failure)));
+        });
+        return signals.publishOnScheduler(key, reported(CallKind.RENEW_OR_RELEASE, key, ifOpen(key, extension))
+                .onErrorMap(failure -> Unavailable.unavailable(key, failure)));
+    }
+
+    /** The keys of a single-flight cache only save work, so losing one does no harm. */
+    private boolean needsReplicas(ContextView context) {
+        return RequiredReplicas.areRequiredBy(defaults) && !ExpectedLockDeletionMarker.isMarked(context);
     }
 
     private ReplicaWait replicaWait(LockKey key, String value, Duration within) {

@@ -6,7 +6,6 @@ import io.redislock.reactor.internal.work.ExpectedLockDeletionMarker;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.function.Predicate;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.ObjectProvider;
@@ -30,8 +29,8 @@ import reactor.core.publisher.Mono;
  * another instance can therefore still serve its old value until the deletion reaches Redis. A load on the evicting
  * instance is marked as stale at once.
  *
- * <p>Clearing a whole cache affects only the loads on the instance that clears it, which does not know which entries
- * the other instances are loading.
+ * <p>Clearing a whole cache ends its {@link CacheGeneration} instead, which loads on other instances notice when their
+ * loader has returned.
  */
 public final class CacheLoadCoordinator {
 
@@ -66,21 +65,27 @@ public final class CacheLoadCoordinator {
         SingleFlightCacheCall<?> loadingCall = loadingCalls.get(lockKey);
         // The deletion is requested before the local load is told. Telling it makes the waiting callers acquire the
         // lock again, and a later deletion could remove that new lock.
-        Mono.fromSupplier(this::resolveLocks)
-                .flatMap(resolved -> resolved.locks.release(lockKey, ExpectedLockDeletionMarker.ANY_OWNER))
-                // The deletion fails if Redis is down, and the locks already log that outage.
-                .onErrorComplete()
-                .subscribe();
+        deleteInBackground(lockKey);
         if (loadingCall != null) {
             loadingCall.onEviction();
         }
     }
 
-    void invalidateLoadsIn(Predicate<String> names) {
+    /** Makes all running loads of a cleared cache stale. This method neither blocks nor throws. */
+    void invalidateLoadsIn(String cacheName) {
+        deleteInBackground(CacheGeneration.key(cacheName));
         // Marking a load wakes its waiting callers, and one of them may start a new load at once. The loads are copied
         // to a list first, so that the new one is not marked too.
-        loadingCalls.values().stream().filter(loadingCall -> names.test(loadingCall.cacheName())).toList()
+        loadingCalls.values().stream().filter(loadingCall -> cacheName.equals(loadingCall.cacheName())).toList()
                 .forEach(SingleFlightCacheCall::onEviction);
+    }
+
+    private void deleteInBackground(String key) {
+        Mono.fromSupplier(this::resolveLocks)
+                .flatMap(resolved -> resolved.locks.release(key, ExpectedLockDeletionMarker.ANY_OWNER))
+                // The deletion fails if Redis is down, and the locks already log that outage.
+                .onErrorComplete()
+                .subscribe();
     }
 
     private @Nullable LocksAndOptions resolveLocks() {

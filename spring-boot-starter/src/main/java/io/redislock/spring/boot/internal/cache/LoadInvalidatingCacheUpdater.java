@@ -45,7 +45,7 @@ record LoadInvalidatingCacheUpdater(Cache cache, CacheLoadCoordinator loads, Fun
     }
 
     void invalidateAllRunningLoads() {
-        loads.invalidateLoadsIn(cache.getName()::equals);
+        loads.invalidateLoadsIn(cache.getName());
     }
 
     private void invalidateRunningLoad(Object key) {

@@ -22,7 +22,8 @@ import reactor.core.publisher.Signal;
  *
  * <p>An eviction on another instance deletes the lock, but Redis does not always report that to the holder. The lock is
  * therefore extended after the loader has produced the value, which is stale if the lock turns out to be deleted. Any
- * other failure of the extension, such as a timeout, is ignored.
+ * other failure of the extension, such as a timeout, is ignored. The {@link CacheGeneration} is checked at the same
+ * time.
  */
 final class PerCallerCacheEntryLoad<T> {
 
@@ -35,7 +36,7 @@ final class PerCallerCacheEntryLoad<T> {
     private final CacheEntryReference entry;
     private final Supplier<CompletableFuture<T>> loader;
     private final Mono<T> result;
-    private volatile @Nullable Mono<Boolean> lockDeletionCheck;
+    private volatile @Nullable Mono<Boolean> stalenessCheck;
     private volatile @Nullable SkipCachingStaleValueException uncachedValue;
     private volatile boolean begun;
     private volatile boolean outdated;
@@ -56,13 +57,16 @@ final class PerCallerCacheEntryLoad<T> {
         return result;
     }
 
-    Mono<T> loadUnderLock(RedisLock lock, Duration expiry) {
+    /** Only Redis caches can. Others may log the loader's failure, or pass it to other callers. */
+    boolean canSkipCaching() {
+        return RedisCacheWriterAndName.of(entry.cache()).isPresent();
+    }
+
+    Mono<T> loadUnderLock(RedisLock lock, Duration expiry, Mono<Boolean> wasCleared) {
         begun = true;
-        // The check is limited to Redis caches, because it can make the loader fail. Other caches may log that failure
-        // or pass it to other callers.
-        if (RedisCacheWriterAndName.of(entry.cache()).isPresent()) {
-            lockDeletionCheck = lock.extend(expiry).onErrorReturn(false)
-                    .map(extended -> ExpectedLockDeletionMarker.wasLostThroughDeletion(lock));
+        if (canSkipCaching()) {
+            stalenessCheck = lock.extend(expiry).onErrorReturn(false).zipWith(wasCleared,
+                    (extended, cleared) -> cleared || ExpectedLockDeletionMarker.wasLostThroughDeletion(lock));
         }
         return result;
     }
@@ -88,10 +92,10 @@ final class PerCallerCacheEntryLoad<T> {
         if (uncachedValue != null) {
             return CompletableFuture.failedFuture(uncachedValue);
         }
-        Mono<Boolean> check = lockDeletionCheck;
+        Mono<Boolean> check = stalenessCheck;
         CompletableFuture<T> loaded = runMarkedAsLoading(loader);
-        return check == null ? loaded : loaded.thenCompose(value -> check.toFuture().thenApply(deleted -> {
-            if (deleted || outdated) {
+        return check == null ? loaded : loaded.thenCompose(value -> check.toFuture().thenApply(stale -> {
+            if (stale || outdated) {
                 markOutdated();
                 uncachedValue = new SkipCachingStaleValueException(value);
                 throw uncachedValue;

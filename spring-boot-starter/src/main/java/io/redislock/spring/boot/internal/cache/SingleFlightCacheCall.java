@@ -10,6 +10,7 @@ import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.springframework.cache.Cache;
@@ -81,7 +82,7 @@ final class SingleFlightCacheCall<T> {
     private Mono<T> joinFlight(int flightNumber, LockOptions waitOptions, Mono<Outcome<T>> lookup) {
         // Failures of the cache and the loader normally arrive as Outcome values. An error signal here means a problem
         // with the lock, a cache that does not support retrieve(key), or a value that could not be copied.
-        return Mono.defer(() -> locks.singleFlight(entry.lockKey(), waitOptions, lookup, this::loadUnderLock))
+        return Mono.defer(() -> locks.singleFlight(entry.lockKey(), waitOptions, lookup, computation()))
                 .contextWrite(ExpectedLockDeletionMarker::mark)
                 .map(this::useOutcomeOrLoadAlone)
                 .onErrorComplete(LockLostException.class)
@@ -96,14 +97,22 @@ final class SingleFlightCacheCall<T> {
                 : joinFlight(flightNumber + 1, options.waitAtMost(remainingWait), Mono.empty());
     }
 
+    private Function<RedisLock, Mono<Outcome<T>>> computation() {
+        if (!load.canSkipCaching()) {
+            return lock -> loadUnderLock(lock, Mono.just(false));
+        }
+        CacheGeneration generation = new CacheGeneration(locks, options, cacheName());
+        return lock -> generation.watch().flatMap(wasCleared -> loadUnderLock(lock, wasCleared));
+    }
+
     /** Completes empty if the value could be stale, which makes the flight's other callers start over. */
-    private Mono<Outcome<T>> loadUnderLock(RedisLock lock) {
+    private Mono<Outcome<T>> loadUnderLock(RedisLock lock, Mono<Boolean> wasCleared) {
         if (load.hasBegun()) {
             // This caller gave up waiting and began to load without the lock, which has now arrived after all. That
             // load may have missed an eviction, so the flight must not share its value.
             return Mono.empty();
         }
-        Mono<Outcome<T>> loaded = load.loadUnderLock(lock, options.expiry()).materialize()
+        Mono<Outcome<T>> loaded = load.loadUnderLock(lock, options.expiry(), wasCleared).materialize()
                 .filter(signal -> !load.isOutdated())
                 .map(signal -> new Outcome<>(this, signal));
         loadingCalls.put(entry.lockKey(), this);

@@ -41,8 +41,10 @@ public final class SingleFlightCachePostProcessor extends AbstractBeanFactoryAwa
     private static Advisor createCacheManagerAdvisor(SingleFlightCacheSelector selector, CacheLoadCoordinator loads) {
         NameMatchMethodPointcutAdvisor advisor = new NameMatchMethodPointcutAdvisor((MethodInterceptor) call -> {
             Object result = call.proceed();
-            if (call.getMethod().getName().equals(RESET_CACHES_METHOD)) {
-                loads.invalidateLoadsIn(name -> true);
+            if (call.getMethod().getName().equals(RESET_CACHES_METHOD) && call.getThis() instanceof CacheManager all) {
+                all.getCacheNames().stream().map(all::getCache)
+                        .filter(cache -> cache != null && selector.isSelected(cache.getName(), cache))
+                        .forEach(cache -> loads.invalidateLoadsIn(cache.getName()));
             }
             return result instanceof Cache cache && call.getArguments().length > 0
                     && call.getArguments()[0] instanceof String name ? selector.wrapIfSelected(name, cache) : result;

@@ -34,14 +34,17 @@ final class SingleFlightCacheSelector {
         this.loads = loads;
     }
 
+    boolean isSelected(String name, Cache cache) {
+        return selectedNames.contains(name) || selectedNames.contains("*") && !isInProcessCache(cache);
+    }
+
     Cache wrapIfSelected(String name, Cache cache) {
-        boolean named = selectedNames.contains(name);
-        if (!named && (!selectedNames.contains("*") || isInProcessCache(cache)) || isAlreadyWrapped(cache)) {
+        if (!isSelected(name, cache) || isAlreadyWrapped(cache)) {
             return cache;
         }
         Cache target = cache.getClass() == TransactionAwareCacheDecorator.class
                 ? ((TransactionAwareCacheDecorator) cache).getTargetCache() : cache;
-        Runnable onUnfixedKey = named ? () -> { } : () -> warnOfThreadLocalKeys(name, target);
+        Runnable onUnfixedKey = selectedNames.contains(name) ? () -> { } : () -> warnOfThreadLocalKeys(name, target);
         // The wrappers are handwritten, because a generated proxy could not intercept final methods. Each extends a
         // class that Actuator knows, because Actuator chooses a cache's metrics by its class.
         if (target.getClass() != RedisCache.class) {
