@@ -75,6 +75,11 @@ public final class LettuceLockStore implements LockStore, InFlightLimiterProvide
     }
 
     @Override
+    public long nanosSinceHoldBack(LockKey key) {
+        return connections.to(key.onTheWire()).holdBack().nanosSinceEnd();
+    }
+
+    @Override
     public @Nullable ProcessQueueStore queue(String keyOnTheWire) {
         PrimaryConnection server = connections.to(keyOnTheWire);
         boolean tracked = server.isWatched();

@@ -74,7 +74,7 @@ record ReadLockAndPermitCommands(Connections connections, PubSubNotifyingCommand
 
     @Override
     public boolean canBatchAcquisitions(LockKey key) {
-        return !connections.to(key.onTheWire()).isHoldingOff();
+        return !connections.to(key.onTheWire()).mayHoldBack();
     }
 
     private static String[] scriptArguments(String operation, LockKey key, String owner, Duration expiry) {

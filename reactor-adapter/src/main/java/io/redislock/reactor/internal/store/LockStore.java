@@ -76,6 +76,14 @@ public interface LockStore {
         return null;
     }
 
+    /**
+     * How long ago this key's server last stopped holding back acquisitions: negative while it still does, and
+     * {@link Long#MAX_VALUE} if it never has.
+     */
+    default long nanosSinceHoldBack(LockKey key) {
+        return Long.MAX_VALUE;
+    }
+
     /** Where processes queue for this key at present; {@code null} when they cannot. */
     default @Nullable ProcessQueueStore queue(String keyOnTheWire) {
         return null;

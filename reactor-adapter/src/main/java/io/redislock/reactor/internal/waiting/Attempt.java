@@ -83,6 +83,10 @@ final class Attempt extends QueuedCommand implements CoreSubscriber<Answer<Acqui
         return Math.max(0, (command == null ? now : command.atNanos) - madeNanos - serverSilenceNanosWhileQueued());
     }
 
+    long nanosSinceHoldBack() {
+        return entry.environment.store().nanosSinceHoldBack(waiter.key());
+    }
+
     /** The acquired lock, as a lease of the given waiter. */
     HeldLease lease(int index, Waiter holder, Answer<AcquireReply> answer) {
         OwnedKey acquired = owned(index, holder, answer.resent());

@@ -101,10 +101,14 @@ final class AttemptTracker {
 
     /**
      * The command timeouts should detect a slow Redis, not a busy process. So their start is postponed by any time that
-     * the attempt spent queued in this process while Redis was replying promptly.
+     * the attempt spent queued in this process while Redis was replying promptly. They also begin anew when a
+     * hold-back ends.
      */
     private long timeoutStartNanos(long now) {
-        return silentSinceNanos + (attempt == null ? 0 : attempt.localDelayNanos(now));
+        if (attempt == null) {
+            return silentSinceNanos;
+        }
+        return now - Math.min(now - silentSinceNanos - attempt.localDelayNanos(now), attempt.nanosSinceHoldBack());
     }
 
     void includeInNextTimeoutCheck(Waiter waiter, long now) {

@@ -61,6 +61,7 @@ public final class ClusterConnections implements Connections {
     private final Function<RedisEndpointConnector, Mono<StatefulRedisConnection<String, String>>> connecting;
     private final Map<String, PrimaryConnection> connections = new ConcurrentHashMap<>();
     private final RepointedAddressReconnector addresses;
+    private final PromotionDetector promotions;
     private final TopologyRefresher refresh;
     private final CoalescingTask recheck = new CoalescingTask(this::recheckMovedKeys);
     /** When each slot was last answered with ASK. */
@@ -81,7 +82,8 @@ public final class ClusterConnections implements Connections {
         this.unusedKey = unusedKey;
         this.connecting = connecting;
         this.addresses = new RepointedAddressReconnector(nodes, connections, connecting);
-        this.refresh = new TopologyRefresher(slots, nodes, connections, addresses, recheck::requestRun);
+        this.promotions = new PromotionDetector(slots, address -> at(address).holdBack().begin());
+        this.refresh = new TopologyRefresher(slots, nodes, connections, addresses, promotions, recheck::requestRun);
     }
 
     /** Connects to the masters that the client knows, which may be out of date. Never fails. */
@@ -182,6 +184,7 @@ public final class ClusterConnections implements Connections {
         return switch (kind) {
             case MOVED -> {
                 askedNanos.remove(slotOf(key));
+                promotions.onMovedRedirect(Redirection.address(error, from));
                 slots.applyMovedRedirect(slotOf(key), from, Redirection.address(error, from));
                 recheck.requestRun();
                 refresh.requestRefreshIncluding(from, false);

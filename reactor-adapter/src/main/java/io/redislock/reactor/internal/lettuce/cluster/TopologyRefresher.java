@@ -18,6 +18,7 @@ final class TopologyRefresher {
     private final ClusterTopologyReader topologyReader;
     private final Map<String, PrimaryConnection> connections;
     private final RepointedAddressReconnector addressVerifier;
+    private final PromotionDetector promotions;
     private final Runnable onSlotsMoved;
     private final CoalescingTask refreshTask = new CoalescingTask(this::refreshSlotMap);
     private final Set<String> suspectMasters = ConcurrentHashMap.newKeySet();
@@ -25,11 +26,12 @@ final class TopologyRefresher {
     private volatile boolean stopped;
 
     TopologyRefresher(SlotMap slots, ClusterTopologyReader topologyReader, Map<String, PrimaryConnection> connections,
-            RepointedAddressReconnector addressVerifier, Runnable onSlotsMoved) {
+            RepointedAddressReconnector addressVerifier, PromotionDetector promotions, Runnable onSlotsMoved) {
         this.slots = slots;
         this.topologyReader = topologyReader;
         this.connections = connections;
         this.addressVerifier = addressVerifier;
+        this.promotions = promotions;
         this.onSlotsMoved = onSlotsMoved;
     }
 
@@ -62,8 +64,9 @@ final class TopologyRefresher {
                 address -> includeUnconnected && !isConnecting(address))
                 .filter(view -> !stopped)
                 .subscribe(view -> {
-                    refresh.mergeView(view, workingConnections().keySet())
-                            .forEach(this::rerouteCommandsFrom);
+                    Set<String> losers = refresh.mergeView(view, workingConnections().keySet());
+                    promotions.onViewMerged(view, losers.stream().anyMatch(this::hasFailed));
+                    losers.forEach(this::rerouteCommandsFrom);
                     addressVerifier.checkSuspectAddresses(view, slots);
                 });
     }
@@ -72,6 +75,11 @@ final class TopologyRefresher {
     private boolean isConnecting(String address) {
         PrimaryConnection master = connections.get(address);
         return master != null && master.isConnecting();
+    }
+
+    private boolean hasFailed(String address) {
+        PrimaryConnection master = connections.get(address);
+        return master != null && master.hasFailed();
     }
 
     private void rerouteCommandsFrom(String master) {

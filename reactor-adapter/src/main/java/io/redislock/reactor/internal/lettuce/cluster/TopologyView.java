@@ -43,6 +43,11 @@ record TopologyView(String sourceAddress, List<RedisClusterNode> nodes) {
                 .forEach(node -> action.accept(Redirection.address(node.getUri()), node.getNodeId()));
     }
 
+    List<String> replicaAddresses() {
+        return nodes.stream().filter(node -> node.getSlaveOf() != null)
+                .map(node -> Redirection.address(node.getUri())).toList();
+    }
+
     BitSet sourceNodeSlots() {
         BitSet slots = new BitSet();
         nodes.stream().filter(node -> node.is(RedisClusterNode.NodeFlag.MYSELF))

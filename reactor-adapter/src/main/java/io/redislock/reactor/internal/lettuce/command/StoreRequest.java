@@ -93,6 +93,11 @@ public abstract class StoreRequest<R> {
     /** A plain command, or EVALSHA. */
     public abstract StoreCommand<R> command(StoreCommand.Listener<R> listener);
 
+    /** The script that a plain acquisition stands for; {@code null} for any other request. */
+    public @Nullable StoreCommand<R> asScript(StoreCommand.Listener<R> listener) {
+        return null;
+    }
+
     /** The same in words that the server may accept after this error; else {@code null}. */
     public @Nullable StoreCommand<R> reworded(StoreCommand<R> refused, String error,
             StoreCommand.Listener<R> listener) {
@@ -217,9 +222,18 @@ public abstract class StoreRequest<R> {
         }
 
         @Override
+        public StoreCommand<Long> asScript(StoreCommand.Listener<Long> listener) {
+            return script().command(listener);
+        }
+
+        private Script<Long> script() {
+            return Script.of(LockScript.ACQUIRE, key(), NONE, new String[] {token, expiryMillis});
+        }
+
+        @Override
         public @Nullable StoreCommand<Long> reworded(StoreCommand<Long> refused, String error,
                 StoreCommand.Listener<Long> listener) {
-            Script<Long> script = Script.of(LockScript.ACQUIRE, key(), NONE, new String[] {token, expiryMillis});
+            Script<Long> script = script();
             if (error.equals(AcquireOutput.UNCLEAR)) {
                 return script.command(listener);
             }

@@ -73,9 +73,7 @@ public final class ConnectFailures {
     }
 
     public static String describe(Throwable failure) {
-        Throwable reason = withCausesAndSuppressed(failure, MAX_DEPTH)
-                .filter(RedisCommandExecutionException.class::isInstance)
-                .findFirst().orElse(rootCauseOf(failure));
+        Throwable reason = reasonOf(failure);
         return describe(failure, reason);
     }
 
@@ -86,6 +84,13 @@ public final class ConnectFailures {
     /** Some failures of a socket, such as {@code ClosedChannelException}, have no message. */
     static String messageOf(Throwable failure) {
         return Objects.toString(failure.getMessage(), failure.toString());
+    }
+
+    /** A server's error reply if there is one, or else the root cause. */
+    static Throwable reasonOf(Throwable failure) {
+        return withCausesAndSuppressed(failure, MAX_DEPTH)
+                .filter(RedisCommandExecutionException.class::isInstance)
+                .findFirst().orElse(rootCauseOf(failure));
     }
 
     static Throwable rootCauseOf(Throwable failure) {

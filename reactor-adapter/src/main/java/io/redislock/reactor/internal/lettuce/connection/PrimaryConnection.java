@@ -47,6 +47,8 @@ import reactor.core.publisher.Mono;
  * after that, because ending it runs the callbacks of commands.
  *
  * <p>With a {@link CheckedReconnect}, a connection is dropped when it breaks, so that Lettuce never reconnects it.
+ *
+ * <p>If the next socket may lead to another server process, {@link NewServerDetector} begins a {@link HoldBack}.
  */
 public final class PrimaryConnection implements RedisConnectionStateListener {
 
@@ -60,6 +62,8 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     private final @Nullable CheckedReconnect reconnect;
     private final Deadlines timeouts = new Deadlines(TimeSource.SYSTEM);
     private final InFlightLimiter window;
+    private final HoldBack holdBack = new HoldBack();
+    private final NewServerDetector detector = new NewServerDetector(holdBack);
     private final PerSubjectThrottle outOfStepWarnings =
             new PerSubjectThrottle(TimeSource.SYSTEM, Duration.ofMinutes(1), 1);
     /** To be sent when a server accepts them, unless they are withdrawn before. */
@@ -75,8 +79,6 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     /** The next connection then waits a moment, or a cause that recurs would reconnect in a tight loop. */
     private volatile boolean outOfStepAgain;
     private volatile boolean closed;
-    /** Emits when other processes have had time to leave the old primary too; usually {@code null}. */
-    private volatile @Nullable Mono<Long> heldOff;
     /** Stops the polls of the Sentinels, at the close. */
     volatile Mono<Void> endOfWatch = Mono.empty();
 
@@ -197,7 +199,6 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         }
         String reason = monitor.reconnectReason();
         return outbox().isEventLoopBlocked() ? EventLoopWatchdog.BLOCKED_MESSAGE : reason != null ? reason
-                : heldOff != null ? "Sentinel has just replaced the primary"
                 : "the connection has a backlog of commands";
     }
 
@@ -216,9 +217,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     // ---- what is seen of the server -------------------------------------------------------------------------------
 
     public void send(StoreCommand<?> command) {
-        Mono<Long> wait = heldOff;
-        if (wait != null && command.purpose() == Purpose.ACQUISITION) {
-            wait.subscribe(over -> send(command));
+        if (holdsBack(command) && holdBack.tryDelay(() -> send(command))) {
             return;
         }
         if (dropped != null) {
@@ -226,6 +225,10 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         }
         outbox().add(command);
         monitor.ensureSilenceCheckScheduled();
+    }
+
+    boolean holdsBack(StoreCommand<?> command) {
+        return holdBack.isActive() && command.purpose() == Purpose.ACQUISITION;
     }
 
     /** Without a connection, commands fail at once and begin the search themselves. */
@@ -250,6 +253,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
             if (refusing || !command.isIn(outbox())) {
                 return;
             }
+            detector.onOldSocketRecovered();
             found();
         }
         sendParked();
@@ -262,6 +266,9 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     /** The server accepts no writes. Another copy is sent when one does, unless it is withdrawn before. */
     void refused(StoreCommand<?> command, StoreCommand<?> again, String error) {
+        if (command.isIn(outbox())) {
+            detector.onRejection(error);
+        }
         park(command, again, true, "Redis refuses writes: " + ErrorHint.appendTo(error));
     }
 
@@ -310,6 +317,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     @Override
     public void onRedisConnected(RedisChannelHandler<?, ?> handler, SocketAddress address) {
         if (handler == connection()) {
+            detector.onConnected(address);
             serves();
         }
     }
@@ -329,7 +337,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
             sendParked(); // they fail
             return Mono.empty();
         }
-        return another.doOnNext(this::replace);
+        return another.doOnNext(this::replace).doOnError(failure -> detector.onConnectFailure(failure, isOpen()));
     }
 
     /**
@@ -366,6 +374,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
                 made.closeAsync();
                 return false;
             }
+            detector.onConnected(remoteAddressOf(made));
             made.addListener(this);
             session = new SocketSession(new Outbox(this, made));
         }
@@ -402,20 +411,19 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     /** Where the present socket leads; {@code null} if there is none. */
     @Nullable SocketAddress remoteAddress() {
-        StatefulRedisConnection<String, String> present = connection();
-        Channel channel = present == null ? null : HiddenField.channelOf(present);
+        return remoteAddressOf(connection());
+    }
+
+    private static @Nullable SocketAddress remoteAddressOf(@Nullable StatefulRedisConnection<String, String> open) {
+        Channel channel = open == null ? null : HiddenField.channelOf(open);
         return channel == null ? null : channel.remoteAddress();
     }
 
-    /** Sentinel has replaced this server. Acquisitions are held off, unless it has stopped answering and granting. */
-    void leaveDeposed(Duration holdOff) {
+    /** Sentinel has replaced this server. */
+    void leaveDeposed() {
         lastAddress.set(null);
         LOG.info("Leaving the primary at {}: Sentinel has replaced it", remoteAddress());
-        if (isConnected() && heldOff == null) {
-            Mono<Long> wait = TimeSource.SYSTEM.delay(holdOff).doOnNext(over -> heldOff = null).cache();
-            heldOff = wait;
-            wait.subscribe();
-        }
+        detector.onPrimaryReplaced();
         Optional.ofNullable(tracking).ifPresent(Tracking::disconnected);
         disconnect();
         search("Sentinel has replaced the primary");
@@ -441,8 +449,22 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         outOfStepAgain = false;
     }
 
-    public boolean isHoldingOff() {
-        return heldOff != null;
+    public HoldBack holdBack() {
+        return holdBack;
+    }
+
+    NewServerDetector detector() {
+        return detector;
+    }
+
+    /** Whether an acquisition that is sent now is held back, or may be once there is a connection. */
+    public boolean mayHoldBack() {
+        return holdBack.isActive() || refusing || !isOpen() || detector.awaitsScript();
+    }
+
+    /** Whether it has been connected, but does not serve now. */
+    public boolean hasFailed() {
+        return detector.hasEverConnected() && !isConnected();
     }
 
     /** What has failed so far says nothing about the next try, so calls wait for that instead of failing at once. */
@@ -501,6 +523,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
                             : RedisEndpointConnector.closeConnection(last));
         }).doOnTerminate(() -> {
             sendParked(); // they fail
+            holdBack.close();
             timeouts.close();
         });
     }

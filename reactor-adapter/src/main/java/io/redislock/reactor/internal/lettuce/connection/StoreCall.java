@@ -15,6 +15,7 @@ import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.io.IOException;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import java.util.function.Consumer;
@@ -32,8 +33,8 @@ import reactor.core.publisher.Sinks;
  * {@link StoreCommand}, and replaces that with another if the reply or the failure calls for it. Lettuce may also write
  * each command several times, after reconnects. So a request must be safe to repeat, and each outcome has two parts:
  * <ul>
- * <li><b>Is another command sent?</b> {@code resendAfter} lists the causes. Only the timeout limits their
- *     number, and none is sent after it or after a cancel.
+ * <li><b>Is another command sent?</b> {@code resendAfter} and {@code repeatsEarlyAcquisition} have the causes. Only
+ *     the timeout limits their number, and none is sent after it or after a cancel.
  * <li><b>May the request have run?</b> The caller must then clean up, and cannot trust a reply such as "absent".
  *     {@code mayHaveRun} decides: each write of each command counts, unless its own reply rules that out.
  * </ul>
@@ -206,10 +207,17 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             if (error == null || !RedisErrorKind.of(error).isServerNotWritable()) {
                 from.answered(replied);
             }
+            boolean scriptMissing = error != null && RedisErrorKind.of(error) == RedisErrorKind.NO_SCRIPT;
+            if (scriptMissing) {
+                from.detector().onScriptMissing(replied.script());
+            }
+            if (error == null && call.purpose == Purpose.ACQUISITION && repeatsEarlyAcquisition(replied, from)) {
+                return;
+            }
             if (resends(replied, error, null)) {
                 return;
             }
-            if (error != null && RedisErrorKind.of(error) == RedisErrorKind.NO_SCRIPT) {
+            if (scriptMissing) {
                 from.session().rememberScriptIsMissing(replied);
             }
             T reply;
@@ -234,6 +242,23 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                         + (mayHaveRun ? ". The command may have run" : ""), RedisErrorKind.toException(error),
                         mayHaveRun));
             }
+        }
+
+        /**
+         * Returns true if the acquisition has run before its server could be trusted, so that its reply must not count.
+         * A plain command cannot reveal a restart, so it is repeated as a script.
+         */
+        private boolean repeatsEarlyAcquisition(StoreCommand<R> replied, PrimaryConnection from) {
+            StoreCommand<R> again = from.holdsBack(replied) ? call.request.command(this)
+                    : replied.script().isEmpty() && from.detector().awaitsScript() ? call.request.asScript(this) : null;
+            if (again == null) {
+                from.detector().onAcquisitionAnswered(replied.script());
+                return false;
+            }
+            if (phase != SENT || !sendInstead(replied, null, new Resend<>(again.like(replied), from::send))) {
+                aftermath().replied(null);
+            }
+            return true;
         }
 
         private void handleFailure(StoreCommand<R> failed, Throwable failure) {
@@ -294,9 +319,10 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
         /** Sends another command if there is a cause and the subscriber still waits. Returns whether it did. */
         private boolean resends(StoreCommand<R> last, @Nullable String error, @Nullable Throwable failure) {
             Resend<R> next = phase == SENT ? resendAfter(last, error, failure) : null;
-            if (next == null) {
-                return false;
-            }
+            return next != null && sendInstead(last, error, next);
+        }
+
+        private boolean sendInstead(StoreCommand<R> last, @Nullable String error, Resend<R> next) {
             earlierMayHaveRun = mayHaveRun(last, error);
             command = next.command;
             if (phase != SENT && next.command.withdraw()) {
@@ -359,6 +385,9 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
         @Override
         protected void due() {
+            if (restartsAfterHoldBack()) {
+                return;
+            }
             CoreSubscriber<? super Answer<T>> subscriber = end();
             if (subscriber == null) {
                 return;
@@ -383,6 +412,20 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                 subscriber.onError(StoreFailure.timedOut("Redis did not answer" + within + "; the command may have run",
                         null, true, over, late));
             }
+        }
+
+        /** The timeout of an acquisition begins anew when a hold-back ends, or that could make the call fail. */
+        private boolean restartsAfterHoldBack() {
+            if (call.purpose != Purpose.ACQUISITION || phase != SENT) {
+                return false;
+            }
+            PrimaryConnection to = server();
+            Duration left = call.timeout.minusNanos(to.holdBack().nanosSinceEnd());
+            if (left.toMillis() <= 0) {
+                return false;
+            }
+            to.timeouts().set(this, left.truncatedTo(ChronoUnit.MILLIS));
+            return true;
         }
 
         /** Ends the call and returns the subscriber to signal, or {@code null} if it has ended already. */

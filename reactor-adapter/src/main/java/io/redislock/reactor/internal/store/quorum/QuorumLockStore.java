@@ -138,6 +138,11 @@ public final class QuorumLockStore implements LockStore, InFlightLimiterProvider
                 .loggedIf(away.get(0).isLogged());
     }
 
+    @Override
+    public long nanosSinceHoldBack(LockKey key) {
+        return members.stream().mapToLong(member -> member.store().nanosSinceHoldBack(key)).min().orElseThrow();
+    }
+
     /** On the first server that can keep it. */
     @Override
     public @Nullable ProcessQueueStore queue(String keyOnTheWire) {

@@ -1,0 +1,82 @@
+package io.redislock.reactor.internal.lettuce.connection;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.reactor.internal.time.TimeSource;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+
+/**
+ * Delays the acquisitions on a server that may have lost locks. It would grant their keys again while the first holders
+ * still work. During the delay, those holders reconnect, check their leases and cancel their work.
+ *
+ * <p>After its own reconnect, Lettuce writes the commands that it has kept, so some acquisitions run all the same.
+ * {@link StoreCall} ignores their replies, and repeats them afterwards.
+ */
+public final class HoldBack {
+
+    /**
+     * Another process may need a second for its next attempt to connect ({@link OverlappingAttempts}), or half of that
+     * for its next poll of the Sentinels. The rest is for connecting and for checking its leases.
+     */
+    static final Duration DURATION = Duration.ofMillis(1250);
+
+    private final Disposable.Swap timer = Disposables.swap();
+    @GuardedBy("this")
+    private final List<Runnable> delayed = new ArrayList<>();
+    @GuardedBy("this")
+    private boolean everBegun;
+    @GuardedBy("this")
+    private long endNanos;
+    private volatile boolean active;
+
+    /** Starts the full delay again if one is running, because the server may have changed twice. */
+    public synchronized void begin() {
+        if (!timer.isDisposed()) {
+            long end = TimeSource.SYSTEM.nanoTime() + DURATION.toNanos();
+            endNanos = end;
+            everBegun = true;
+            active = true;
+            timer.update(TimeSource.SYSTEM.schedule(() -> endUnlessProlonged(end), DURATION));
+        }
+    }
+
+    boolean isActive() {
+        return active;
+    }
+
+    /** Negative during a hold-back, and {@link Long#MAX_VALUE} if there has been none. */
+    public synchronized long nanosSinceEnd() {
+        return everBegun ? TimeSource.SYSTEM.nanoTime() - endNanos : Long.MAX_VALUE;
+    }
+
+    /** Returns false, and does not run the task, if the hold-back has ended. */
+    synchronized boolean tryDelay(Runnable sending) {
+        return active && delayed.add(sending);
+    }
+
+    private void endUnlessProlonged(long end) {
+        List<Runnable> due;
+        synchronized (this) {
+            if (end != endNanos) {
+                return;
+            }
+            active = false;
+            due = List.copyOf(delayed);
+            delayed.clear();
+        }
+        due.forEach(Runnable::run);
+    }
+
+    /** Runs the delayed tasks now, so the connection must be closed already. */
+    void close() {
+        long end;
+        synchronized (this) {
+            timer.dispose();
+            end = endNanos;
+        }
+        endUnlessProlonged(end);
+    }
+}
