@@ -26,7 +26,7 @@ public final class HolderNoteWriter {
     static final Duration MIN_HOLD_TIME = Duration.ofSeconds(1);
 
     private static final int MAX_NOTES = 1_000;
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.holding.HolderNotes");
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final String instanceName;
     private final LockStore store;

@@ -94,7 +94,7 @@ public final class ReleaseSender {
     private static final LockOptions RETRY_BACKOFF_OPTIONS = LockOptions.defaults()
             .retry(Long.MAX_VALUE, Duration.ofMillis(50)).maxRetryDelay(Duration.ofSeconds(1));
 
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.Release");
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
 
     private final LockStore store;
     private final SharedKeyCommandBatcher batcher;

@@ -11,7 +11,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Steps {
 
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.Steps");
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     /** Mostly there is one of each at most, which needs no list. */
     private @Nullable Runnable commands;

@@ -39,7 +39,7 @@ public final class CrossProcessQueueManager {
      */
     private static final char RANK_SEPARATOR = '/';
     private static final int MAX_RECENT_KEYS = 1024;
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.queue.ProcessQueues");
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     final TimeSource time;
     private final LockStore store;

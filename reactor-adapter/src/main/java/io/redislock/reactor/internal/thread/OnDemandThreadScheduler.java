@@ -162,8 +162,7 @@ public final class OnDemandThreadScheduler implements Scheduler {
         try {
             task.run();
         } catch (Throwable thrown) {
-            // Operators filter logs by this name, so it must not change.
-            AsyncLogger.of("io.redislock.reactor.internal.time.LibraryThreads")
+            AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks")
                     .warn("A task on " + Thread.currentThread().getName() + " threw", thrown);
         }
     }

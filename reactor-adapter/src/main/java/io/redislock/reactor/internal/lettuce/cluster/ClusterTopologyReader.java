@@ -41,8 +41,7 @@ final class ClusterTopologyReader {
      */
     private static final int SAMPLE_SIZE = 3;
 
-    /** The name must not change, because operators filter by it. */
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.lettuce.cluster.ClusterNodes");
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final RedisClusterClient cluster;
     private final RedisClient client;

@@ -34,8 +34,7 @@ final class RepointedAddressReconnector {
     private static final Duration MIN_CHECK_INTERVAL = Duration.ofSeconds(1);
     private static final Duration CHECK_TIMEOUT = Duration.ofSeconds(5);
 
-    /** The name must not change, because operators filter by it. */
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.lettuce.cluster.AddressCheck");
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final ClusterTopologyReader topologyReader;
     private final Map<String, PrimaryConnection> connections;

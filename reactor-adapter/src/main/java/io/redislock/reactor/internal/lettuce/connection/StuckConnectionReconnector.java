@@ -29,8 +29,7 @@ final class StuckConnectionReconnector {
      */
     private static final Duration MAX_SILENCE = Duration.ofMillis(500);
 
-    private static final AsyncLogger LOG =
-            AsyncLogger.of("io.redislock.reactor.internal.lettuce.connection.ConnectionMonitor");
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final Mono<?> connectAttempt;
     private final BooleanSupplier awaitsReplies;

@@ -37,8 +37,7 @@ public final class EventLoopWatchdog {
     /** A running thread gets more time than a waiting one, because it may just be loading classes. */
     private static final int MAX_TICKS_WHILE_RUNNING = 7;
 
-    /** The name must not change, because operators filter by it. */
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.lettuce.loop.LoopWatch");
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
     /** One loop may have several watchdogs. */
     private static final Set<EventLoopWatchdog> BLOCKED = ConcurrentHashMap.newKeySet();
     private static final PerSubjectThrottle WARNING_LIMIT = new PerSubjectThrottle(TimeSource.SYSTEM,

@@ -39,8 +39,7 @@ public final class PubSubFallbackWaiterNotifier {
     /** How long a Pub/Sub connection must work before the backoff between reconnects is reset. */
     private static final Duration MIN_STABLE_DURATION = Duration.ofSeconds(3);
 
-    /** Operators filter logs by this name, so it must not change. */
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.internal.lettuce.pubsub.PubSub");
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final Mono<StatefulRedisConnection<String, String>> openConnection;
     private final boolean cluster;

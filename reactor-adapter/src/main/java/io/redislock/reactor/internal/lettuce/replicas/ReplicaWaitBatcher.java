@@ -61,9 +61,7 @@ final class ReplicaWaitBatcher {
     private static final long MAX_RETRY_DELAY_MILLIS = 500;
     private static final String NO_REPLY_MESSAGE = "Redis has not answered WAIT";
 
-    /** Operators filter logs by this name, so it must not change. */
-    private static final AsyncLogger LOG =
-            AsyncLogger.of("io.redislock.reactor.internal.lettuce.replicas.Acknowledgements");
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final Connections connections;
     private final SocketSession session;
