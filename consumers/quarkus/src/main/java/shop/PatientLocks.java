@@ -9,6 +9,7 @@ import jakarta.enterprise.inject.Alternative;
 import jakarta.enterprise.inject.Produces;
 import jakarta.inject.Singleton;
 import java.time.Duration;
+import java.util.function.Function;
 import reactor.core.publisher.Mono;
 
 /** Keeps a slow machine from deciding a test: calls wait for minutes, unless the key asks for a failure. */
@@ -27,6 +28,12 @@ final class PatientLocks extends ForwardingLocks {
             return super.acquireOrFail(key, patient.noWait().commandTimeout(Duration.ofMillis(100)));
         }
         return super.acquireOrFail(key, key.endsWith("no-wait") ? patient.noWait() : patient);
+    }
+
+    @Override
+    public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
+            Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
+        return delegate().singleFlight(key, options.waitAtMost(PATIENCE), lookup, compute);
     }
 
     @Singleton

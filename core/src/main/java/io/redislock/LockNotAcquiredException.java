@@ -21,18 +21,6 @@ public final class LockNotAcquiredException extends RedisLockException {
     private final @Nullable Duration heldHereFor;
 
     /**
-     * For a lock that another process holds.
-     *
-     * @param key the key as the caller gave it
-     * @param attempts how many attempts there were, at least 1
-     * @param waited time from the subscription to the last answer
-     * @param holderRemaining what is left of the holder's lease, {@code null} when unknown or unlimited
-     */
-    public LockNotAcquiredException(String key, long attempts, Duration waited, @Nullable Duration holderRemaining) {
-        this(key, attempts, waited, holderRemaining, null);
-    }
-
-    /**
      * @param key the key as the caller gave it
      * @param attempts how many attempts there were, at least 1
      * @param waited time from the subscription to the last answer

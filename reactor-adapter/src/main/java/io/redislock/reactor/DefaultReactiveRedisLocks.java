@@ -1,6 +1,5 @@
 package io.redislock.reactor;
 
-import io.redislock.LocalHold;
 import io.redislock.LockInfo;
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
@@ -159,7 +158,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     @Override
     public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
             Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
-        return SingleFlight.createCoalescedCall(flights, lockKey(key), this, options, lookup, compute);
+        return SingleFlight.createCall(flights, lockKey(key), this, options, lookup, compute);
     }
 
     @Override
@@ -182,20 +181,11 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     }
 
     @Override
-    public List<LocalHold> holds() {
-        return holds.listHolds();
-    }
-
-    @Override
     public LocksInUse inUse() {
-        List<LocksInUse.Held> held = new ArrayList<>();
         List<LocksInUse.Waiting> waiting = new ArrayList<>();
-        table.inspect(lease -> {
-            RedisLock lock = new LockHandle(lease);
-            held.add(new LocksInUse.Held(lock.key(), lease.heldDuration(), lease.time().timeUntilExpiryOrMaxHold(),
-                    lock.fencingToken()));
-        }, (first, callers) -> waiting.add(new LocksInUse.Waiting(first.key().name(), callers, first.timeWaited())));
-        return new LocksInUse(List.copyOf(held), List.copyOf(waiting));
+        table.inspect(lease -> { }, (first, callers) ->
+                waiting.add(new LocksInUse.Waiting(first.key().name(), callers, first.timeWaited())));
+        return new LocksInUse(holds.listHolds(), List.copyOf(waiting));
     }
 
     @Override

@@ -1,11 +1,9 @@
 package io.redislock.reactor;
 
-import io.redislock.LocalHold;
 import io.redislock.LockInfo;
 import io.redislock.LockOptions;
 import io.redislock.Outage;
 import java.time.Duration;
-import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Function;
@@ -18,9 +16,9 @@ import reactor.core.publisher.Mono;
  *
  * <p><b>Acquiring.</b> To see or change every acquisition of a {@code RedisLock}, override both {@link #acquire(String,
  * LockOptions)} and {@link #acquireOrFail(String, LockOptions)}; neither calls the other. The shorter overloads go
- * through your overrides, as do {@code withLock}, {@code withLocks}, {@code whileLeader}, {@code singleFlight} and the
- * other methods that run work. An override must pass the subscriber's Reactor context on to the delegate. It must not
- * drop a lock that the delegate emits, because the caller cannot release a lock that it never receives.
+ * through your overrides, as do {@code withLock}, {@code withLocks}, {@code whileLeader} and the other methods that run
+ * work, except {@code singleFlight}. An override must pass the subscriber's Reactor context on to the delegate. It must
+ * not drop a lock that the delegate emits, because the caller cannot release a lock that it never receives.
  *
  * <p><b>Finishing on cancel.</b> The option {@link LockOptions#finishOnCancel()} lets work run to its end after a
  * cancellation. Set it in the caller's options, or override {@link #defaults()}. Adding it in {@code acquire} or
@@ -29,15 +27,10 @@ import reactor.core.publisher.Mono;
  * <p><b>Keys.</b> A subclass that changes keys must do so in {@link #take}, {@link #release}, {@link #extend},
  * {@link #query}, {@link #inspect} and {@link #revoke} too.
  *
- * <p><b>Single flight.</b> {@code singleFlight} looks a value up, for example in a cache, and computes a missing value
- * under a lock. The library normally lets concurrent callers for a key share one computation. This class does not
- * forward {@code singleFlight}, so its callers share nothing. Each caller that finds no value takes the lock
- * separately, and then looks the value up again.
- *
- * <p>To restore the sharing, override {@link #singleFlight(String, LockOptions, Mono, Function)} and forward it to the
- * {@link #delegate()}. The forwarded call bypasses your {@code acquireOrFail}, so make the same changes to the key and
- * options in both overrides. For example, if only {@code acquireOrFail} adds the tenant to the key, tenants get each
- * other's values.
+ * <p><b>Single flight.</b> A subclass must implement {@link #singleFlight(String, LockOptions, Mono, Function)} by
+ * calling that of the {@link #delegate()}. That call bypasses your {@code acquireOrFail}, so make the same changes to
+ * the key and options in both. For example, if only {@code acquireOrFail} added the tenant to the key, tenants would
+ * get each other's values.
  */
 public abstract class ForwardingLocks implements ReactiveRedisLocks {
 
@@ -108,11 +101,6 @@ public abstract class ForwardingLocks implements ReactiveRedisLocks {
     @Override
     public Mono<Boolean> revoke(String key) {
         return delegate.revoke(key);
-    }
-
-    @Override
-    public List<LocalHold> holds() {
-        return delegate.holds();
     }
 
     @Override

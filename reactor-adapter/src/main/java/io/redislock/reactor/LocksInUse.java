@@ -1,9 +1,9 @@
 package io.redislock.reactor;
 
+import io.redislock.LocalHold;
 import io.redislock.internal.protocol.WireText;
 import java.time.Duration;
 import java.util.List;
-import java.util.OptionalLong;
 
 /**
  * What a process held and waited for at one moment, as {@link ReactiveRedisLocks#inUse()} saw it. It has no owner
@@ -12,25 +12,7 @@ import java.util.OptionalLong;
  * @param held the locks that it held, but for those of {@link ReactiveRedisLocks#take}
  * @param waiting the keys that callers waited for
  */
-public record LocksInUse(List<Held> held, List<Waiting> waiting) {
-
-    /**
-     * A lock that was held.
-     *
-     * @param key the key as the caller gave it
-     * @param heldFor the time since it was acquired
-     * @param remaining how long its lease still lasted by the local clock, unless extended
-     * @param fencingToken see {@link RedisLock#fencingToken()}
-     */
-    public record Held(String key, Duration heldFor, Duration remaining, OptionalLong fencingToken) {
-
-        /** {@return the components, with the key quoted, escaped and shortened for a log} */
-        @Override
-        public final String toString() {
-            return "Held[key=" + WireText.shown(key) + ", heldFor=" + heldFor + ", remaining=" + remaining
-                    + ", fencingToken=" + fencingToken + ']';
-        }
-    }
+public record LocksInUse(List<LocalHold> held, List<Waiting> waiting) {
 
     /**
      * A key that was waited for.

@@ -8,9 +8,7 @@ import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
-import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
@@ -21,8 +19,6 @@ import reactor.util.context.ContextView;
  *
  * <p>The handle may be used on any thread: the owner is the {@link #value()}, not a thread. All methods are safe for
  * concurrent use.
- *
- * <p>Methods that are added to this interface have default bodies.
  */
 public interface RedisLock {
 
@@ -216,17 +212,11 @@ public interface RedisLock {
      * {@return why the lock was lost; empty if it was not} When only the release found out that the key was gone or
      * another owner's before its time, this has the reason once {@link #release()} has emitted.
      */
-    default Optional<LockLoss> loss() {
-        AtomicReference<@Nullable LockLoss> replayed = new AtomicReference<>();
-        lost().subscribe(replayed::set).dispose();
-        return Optional.ofNullable(replayed.get());
-    }
+    Optional<LockLoss> loss();
 
     /**
      * {@return whether the lock was lost to {@link ReactiveRedisLocks#revoke}} Its {@link #loss()} is then
-     * {@link LockLoss#MAX_HOLD_REACHED}. Decorators should delegate: the default method returns false.
+     * {@link LockLoss#MAX_HOLD_REACHED}.
      */
-    default boolean isRevoked() {
-        return false;
-    }
+    boolean isRevoked();
 }

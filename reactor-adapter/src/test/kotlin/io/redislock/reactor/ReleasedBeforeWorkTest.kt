@@ -1,6 +1,7 @@
 package io.redislock.reactor
 
 import io.redislock.LockOptions
+import io.redislock.reactor.support.PlainDecorator
 import io.redislock.test.InMemoryLocks
 import io.redislock.testsupport.Await
 import kotlinx.coroutines.flow.flowOf
@@ -22,7 +23,7 @@ internal class ReleasedBeforeWorkTest {
         FLOW({ locks, work -> coroutineTest { locks.withLockAsFlow("key") { flowOf(work()) }.toList() } }),
     }
 
-    private val releasing = object : ForwardingLocks(InMemoryLocks()) {
+    private val releasing = object : PlainDecorator(InMemoryLocks()) {
         override fun acquireOrFail(key: String, options: LockOptions): Mono<RedisLock> =
             super.acquireOrFail(key, options).delayUntil(RedisLock::release)
     }

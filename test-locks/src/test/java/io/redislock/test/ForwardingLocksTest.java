@@ -35,6 +35,12 @@ class ForwardingLocksTest {
     private final List<String> acquiredNames = new ArrayList<>();
     private final ReactiveRedisLocks decorated = new NamedByPrefix(new ForwardingLocks(inner) {
         @Override
+        public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
+                Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
+            return delegate().singleFlight(key, options, lookup, compute);
+        }
+
+        @Override
         public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
             return super.acquireOrFail(key, options).doOnNext(lock -> acquiredNames.add(options.name()));
         }
@@ -50,8 +56,7 @@ class ForwardingLocksTest {
                 named("withLock", locks -> locks.withLock(KEY, lock -> WORK)),
                 named("withLocks", locks -> locks.withLocks(List.of(KEY), held -> WORK)),
                 named("withLockCallable", locks -> locks.withLockCallable(KEY, lock -> "done")),
-                named("whileLeader", locks -> locks.whileLeader(KEY, lock -> WORK).next()),
-                named("singleFlight", locks -> locks.singleFlight(KEY, Mono.empty(), lock -> WORK)));
+                named("whileLeader", locks -> locks.whileLeader(KEY, lock -> WORK).next()));
     }
 
     @ParameterizedTest
@@ -92,20 +97,6 @@ class ForwardingLocksTest {
     }
 
     @Test
-    void subclassOptsIntoSharedFlights() {
-        ReactiveRedisLocks sharing = new ForwardingLocks(inner) {
-            @Override
-            public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
-                    Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
-                return delegate().singleFlight(key, options, lookup, compute);
-            }
-        };
-
-        assertThat(resultOfSecondCaller(new ForwardingLocks(inner) { })).isEqualTo("second");
-        assertThat(resultOfSecondCaller(sharing)).isEqualTo("first");
-    }
-
-    @Test
     void callersOfTheManualsDecoratorShareOneFailingLoad() {
         ReactiveRedisLocks locks = new NamedByPrefix(inner);
         LockOptions patient = locks.defaults().waitAtMost(ofSeconds(300));
@@ -121,15 +112,6 @@ class ForwardingLocksTest {
 
         calls.forEach(result -> assertThatThrownBy(result::join).hasRootCauseMessage("the source is down"));
         assertThat(loads).hasValue(1);
-    }
-
-    private static String resultOfSecondCaller(ReactiveRedisLocks locks) {
-        Sinks.One<String> first = Sinks.one();
-        locks.singleFlight(KEY, Mono.empty(), lock -> first.asMono()).subscribe();
-        CompletableFuture<String> second =
-                locks.singleFlight(KEY, Mono.<String>empty(), lock -> Mono.just("second")).toFuture();
-        first.tryEmitValue("first");
-        return second.join();
     }
 
     @Test

@@ -8,10 +8,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.redislock.LockOptions;
 import io.redislock.reactor.BlockingLocks;
-import io.redislock.reactor.ForwardingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.LocksFixture;
+import io.redislock.reactor.support.PlainDecorator;
 import io.redislock.testsupport.Await;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
@@ -84,7 +84,7 @@ class CallingThreadTest {
     @Test
     void decoratorSeesTheCallersTenantForEachKey() {
         ThreadLocal<String> tenant = ThreadLocal.withInitial(() -> ":default");
-        BlockingLocks perTenant = BlockingLocks.of(new ForwardingLocks(REDIS.locks()) {
+        BlockingLocks perTenant = BlockingLocks.of(new PlainDecorator(REDIS.locks()) {
 
             @Override
             public Mono<RedisLock> acquireOrFail(String name, LockOptions options) {

@@ -2,14 +2,14 @@ package io.redislock.reactor.blocking;
 
 import io.redislock.LockOptions;
 import io.redislock.reactor.BlockingLocks;
-import io.redislock.reactor.ForwardingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.PlainDecorator;
 import java.util.function.UnaryOperator;
 import reactor.core.publisher.Mono;
 
 /** Locks whose acquisitions pass through an application's operators. */
-final class Decorated extends ForwardingLocks {
+final class Decorated extends PlainDecorator {
 
     private final UnaryOperator<Mono<RedisLock>> operators;
 

@@ -45,7 +45,7 @@ class FlightErrorsTest {
 
     @Test
     void busyLockInsideTheComputationIsNoCallersOwn() {
-        Throwable inner = new LockNotAcquiredException("inner", 1, Duration.ZERO, null);
+        Throwable inner = new LockNotAcquiredException("inner", 1, Duration.ZERO, null, null);
 
         assertThat(errorsAfter(() -> entry.result.tryEmitError(inner))).containsOnly(inner).noneMatch(busy());
     }

@@ -94,7 +94,7 @@ class SingleFlightTest {
 
     @Test
     void errorIsSharedEvenIfItIsThatOfABusyInnerLock() {
-        Exception busy = new LockNotAcquiredException(KEY, 1, Duration.ZERO, null);
+        Exception busy = new LockNotAcquiredException(KEY, 1, Duration.ZERO, null, null);
         List<CompletableFuture<String>> calls = List.of(entry.get(locks), entry.get(locks));
 
         entry.result.tryEmitError(busy);

@@ -1,8 +1,8 @@
 package io.redislock.reactor.kinds;
 
 import io.redislock.LockOptions;
-import io.redislock.reactor.ForwardingLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.PlainDecorator;
 import io.redislock.reactor.support.VirtualLocks;
 import java.lang.reflect.Proxy;
 import java.time.Duration;
@@ -74,7 +74,7 @@ class WithLocksRaceTest {
     /** @param change applies to the first acquisition of the second key */
     private CompletableFuture<Boolean> call(UnaryOperator<Mono<RedisLock>> change) {
         AtomicBoolean changed = new AtomicBoolean();
-        return new ForwardingLocks(virtual.locks) {
+        return new PlainDecorator(virtual.locks) {
             @Override
             public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
                 return super.acquireOrFail(key, options).transformDeferred(acquisition ->

@@ -44,12 +44,13 @@ class KeysInMessagesTest {
     @Test
     void locksInUseShowTheirKeysEscaped() {
         LocksInUse inUse = new LocksInUse(
-                List.of(new LocksInUse.Held(KEY, Duration.ofSeconds(1), Duration.ofSeconds(2), OptionalLong.of(3))),
+                List.of(new LocalHold(KEY, Duration.ofSeconds(1), Duration.ofSeconds(2), OptionalLong.of(3),
+                        LocalHold.Stage.WORK, false)),
                 List.of(new LocksInUse.Waiting(KEY, 4, Duration.ofSeconds(5))));
 
-        assertThat(inUse).hasToString("LocksInUse[held=[Held[key=" + SHOWN
-                + ", heldFor=PT1S, remaining=PT2S, fencingToken=OptionalLong[3]]], waiting=[Waiting[key=" + SHOWN
-                + ", callers=4, longest=PT5S]]]");
+        assertThat(inUse).hasToString("LocksInUse[held=[LocalHold[key=" + SHOWN
+                + ", heldFor=PT1S, remaining=PT2S, fencingToken=OptionalLong[3], waitsFor=WORK, revoked=false]], "
+                + "waiting=[Waiting[key=" + SHOWN + ", callers=4, longest=PT5S]]]");
     }
 
     @Test

@@ -1,5 +1,6 @@
 package io.redislock.reactor.observing;
 
+import io.redislock.LocalHold;
 import io.redislock.LockOptions;
 import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.support.VirtualTime;
@@ -32,8 +33,8 @@ class LocksInUseTest {
         callers.waits("key", OPTIONS);
         time.advanceTimeBy(SECOND);
 
-        assertThat(locks.inUse().held()).containsExactly(new LocksInUse.Held("key", SECOND,
-                callers.lock().remaining(), callers.lock().fencingToken()));
+        assertThat(locks.inUse().held()).containsExactly(new LocalHold("key", SECOND,
+                callers.lock().remaining(), callers.lock().fencingToken(), LocalHold.Stage.WORK, false));
         assertThat(locks.inUse().waiting()).isEmpty();
 
         callers.release();

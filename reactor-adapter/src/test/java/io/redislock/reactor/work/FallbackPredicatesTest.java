@@ -84,7 +84,7 @@ class FallbackPredicatesTest {
 
     @Test
     void errorThatLeavesTheWorkWrappedIsKnownOnceUnwrapped() {
-        Throwable inner = new LockNotAcquiredException("inner", 1, Duration.ZERO, null);
+        Throwable inner = new LockNotAcquiredException("inner", 1, Duration.ZERO, null, null);
 
         assertThat(failureOf(Form.MONO, Mono.error(new CompletionException(inner))).getCause())
                 .isSameAs(inner).matches(busy().negate());

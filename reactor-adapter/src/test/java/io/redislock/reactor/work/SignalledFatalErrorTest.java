@@ -3,9 +3,9 @@ package io.redislock.reactor.work;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.LockOptions;
-import io.redislock.reactor.ForwardingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.PlainDecorator;
 import io.redislock.reactor.support.VirtualLocks;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -25,7 +25,7 @@ class SignalledFatalErrorTest {
     private final ReactiveRedisLocks locks = on.locks;
     private final CompletableFuture<RedisLock> future = new CompletableFuture<>();
     private final Mono<RedisLock> failing = Mono.fromFuture(future);
-    private final ReactiveRedisLocks decorated = new ForwardingLocks(locks) {
+    private final ReactiveRedisLocks decorated = new PlainDecorator(locks) {
         @Override
         public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
             return key.equals("b") ? failing : super.acquireOrFail(key, options);

@@ -19,7 +19,7 @@ import reactor.core.publisher.Mono;
  * value, because that releases the lock.
  */
 @Endpoint(id = "redislocks")
-@RegisterReflectionForBinding(RedisLocksEndpoint.InUse.class)
+@RegisterReflectionForBinding(LocksInUse.class)
 record RedisLocksEndpoint(ReactiveRedisLocks locks) {
 
     /**
@@ -35,10 +35,6 @@ record RedisLocksEndpoint(ReactiveRedisLocks locks) {
             LocksInUse.@Nullable Waiting waiting) {
     }
 
-    /** What this application holds and waits for. */
-    record InUse(List<LocalHold> held, List<LocksInUse.Waiting> waiting) {
-    }
-
     /**
      * @param key a query parameter, because Spring Security rejects some characters in a path. Spring Boot 3 knows an
      *         optional one only by Spring's own annotation.
@@ -48,15 +44,15 @@ record RedisLocksEndpoint(ReactiveRedisLocks locks) {
         return key == null ? Mono.just(inUse()) : key(key);
     }
 
-    InUse inUse() {
-        return new InUse(locks.holds(), locks.inUse().waiting());
+    LocksInUse inUse() {
+        return locks.inUse();
     }
 
     @ReadOperation
     Mono<Key> key(@Selector(match = Selector.Match.ALL_REMAINING) String... path) {
         String key = String.join("/", path); // a key may have slashes
         return key.isEmpty() ? Mono.empty() : locks.inspect(key).map(info -> {
-            InUse here = inUse();
+            LocksInUse here = inUse();
             return new Key(info.isHeld(), info.kind(), info.holders(),
                     here.held().stream().filter(held -> held.key().equals(key))
                             .max(Comparator.comparing(LocalHold::heldFor)).orElse(null),

@@ -57,7 +57,7 @@ class ProblemDetailsTest {
             "revoked", new LockLostException("order:1", LockLoss.MAX_HOLD_REACHED, true),
             "retried", Exceptions.retryExhausted("Retries exhausted: 3/3",
                     new LockNotAcquiredException("order:1", 1, Duration.ZERO, null, null)),
-            "innerBusy", fromWork(new LockNotAcquiredException("order:1", 1, Duration.ZERO, null)),
+            "innerBusy", fromWork(new LockNotAcquiredException("order:1", 1, Duration.ZERO, null, null)),
             "innerUnavailable", fromWork(new LockUnavailableException("order:1", "Redis did not answer", null, false)),
             "other", new IllegalStateException("not about a lock"));
 

@@ -16,6 +16,7 @@ import io.redislock.spring.boot.internal.connection.SpringRedisLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import io.redislock.testsupport.FaultProxy;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -25,6 +26,7 @@ import org.springframework.boot.diagnostics.FailureAnalysis;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
@@ -134,6 +136,43 @@ class RedisDownAtStartTest {
                         .hasMessageContaining("127.0.0.1:" + redis.port())
                         .rootCause().hasMessageContaining("Connection refused");
             }
+        });
+    }
+
+    @Test
+    void flightServesAHitButComputesNothingWithoutRedis() {
+        patient.run(context -> {
+            ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);
+
+            assertThat(locks.singleFlight(key, Mono.just("cached"), lock -> Mono.just("built")).block(Await.PATIENCE))
+                    .isEqualTo("cached");
+            assertThatThrownBy(() -> locks.singleFlight(key, Mono.empty(), lock -> Mono.just("built"))
+                    .block(Await.PATIENCE)).isInstanceOf(LockUnavailableException.class);
+            assertThatThrownBy(() -> locks.singleFlight(key, locks.defaults().readLock(), Mono.empty(),
+                    lock -> Mono.just("built"))).isInstanceOf(IllegalArgumentException.class);
+        });
+    }
+
+    @Test
+    @Tag("slow")
+    void callsThatBeginBeforeTheFirstConnectShareOneFlight() {
+        patient.run(context -> {
+            ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);
+            Sinks.Empty<String> miss = Sinks.empty();
+            Sinks.One<String> built = Sinks.one();
+            AtomicInteger builds = new AtomicInteger();
+            Mono<String> call = locks.singleFlight(key, miss.asMono(),
+                    lock -> built.asMono().doFirst(builds::incrementAndGet));
+            List<CompletableFuture<String>> calls = List.of(call.toFuture(), call.toFuture(), call.toFuture());
+
+            redis.restart();
+            Await.until("the locks are connected",
+                    () -> locks.query(key).thenReturn(true).onErrorReturn(false).block(Await.PATIENCE));
+            miss.tryEmitEmpty();
+            built.tryEmitValue("built");
+
+            calls.forEach(result -> assertThat(result).succeedsWithin(Await.PATIENCE).isEqualTo("built"));
+            assertThat(builds).hasValue(1);
         });
     }
 

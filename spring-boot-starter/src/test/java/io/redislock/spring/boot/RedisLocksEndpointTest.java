@@ -39,7 +39,7 @@ class RedisLocksEndpointTest {
         DocumentContext documented = JsonPath.parse(Documentation.blocks("json").get(0));
 
         assertThat(documented.<Map<String, ?>>read("$").keySet()).containsExactlyElementsOf(
-                fields(RedisLocksEndpoint.InUse.class));
+                fields(LocksInUse.class));
         assertThat(documented.<Map<String, ?>>read("$.held[0]").keySet())
                 .containsExactlyElementsOf(fields(LocalHold.class));
         assertThat(documented.<Map<String, ?>>read("$.waiting[0]").keySet())

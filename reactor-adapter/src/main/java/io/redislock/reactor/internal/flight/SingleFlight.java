@@ -1,6 +1,5 @@
 package io.redislock.reactor.internal.flight;
 
-import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.ReactiveRedisLocks;
@@ -19,12 +18,9 @@ import reactor.util.context.ContextView;
  * miss, the lock is taken and {@code lookup} runs again, because an earlier holder may have stored the value meanwhile.
  * If that misses too, {@code compute} runs. Invalid arguments throw before any subscription.
  *
- * <p>The engine makes <i>coalesced</i> calls, which share a flight ({@link SingleFlightExecution}). The flight
- * subscribes on its own, so a caller's cancel does not reach it directly, but only removes that caller. The first
- * caller's maximum wait limits the flight's wait for the lock. Each later caller has its own timer, which limits its
- * whole wait for the result.
- *
- * <p>The interface's default method makes <i>independent</i> calls, each of which takes the lock itself.
+ * <p>Concurrent calls share a flight ({@link SingleFlightExecution}). The flight subscribes on its own, so a caller's
+ * cancel does not reach it directly, but only removes that caller. The first caller's maximum wait limits the flight's
+ * wait for the lock. Each later caller has its own timer, which limits its whole wait for the result.
  */
 public final class SingleFlight {
 
@@ -48,11 +44,11 @@ public final class SingleFlight {
     private SingleFlight() {
     }
 
-    public static <T> Mono<T> createCoalescedCall(SingleFlightRegistry flightRegistry, LockKey key,
-            ReactiveRedisLocks locks, LockOptions options,
-            Mono<T> lookup, Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
-        ValueLookupAndComputation<T> loader = createLoader(locks, key.name(), options, lookup,
-                compute);
+    public static <T> Mono<T> createCall(SingleFlightRegistry flightRegistry, LockKey key, ReactiveRedisLocks locks,
+            LockOptions options, Mono<T> lookup, Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
+        checkArguments(options, lookup, compute);
+        ValueLookupAndComputation<T> loader = new ValueLookupAndComputation<>(key.name(), options, lookup, compute,
+                new SelfDeadlockDetectionKey(locks, key.name()));
         // This only validates the options. An unsupported one would otherwise stay hidden until a lookup misses.
         locks.acquireOrFail(key.name(), options);
         return callWithHooks(hooks ->
@@ -60,27 +56,6 @@ public final class SingleFlight {
                         hooks.decorateAcquisition.apply(locks.acquireOrFail(key.name(), callOptions.aroundWork())),
                         callOptions, work))
                 .contextWrite(hooks.detachContext), key));
-    }
-
-    public static <T> Mono<T> createIndependentCall(ReactiveRedisLocks locks, String key, LockOptions options,
-            Mono<T> lookup, Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
-        ValueLookupAndComputation<T> loader = createLoader(locks, key, options, lookup, compute);
-        // singleFlight promises that a computation that has begun finishes. This call has no flight to shield the
-        // computation from the caller's cancel, so it needs finishOnCancel, whatever the caller's options say.
-        LockOptions callOptions = options.finishOnCancel();
-        Function<RedisLock, Mono<T>> work = lock -> loader.lookUpOrCompute(lock, () -> true);
-        // withLock and acquireOrFail are called now, on the caller's thread, and not on subscription. A decorator of
-        // the locks may read a thread-local in those methods, for example to add the tenant to the key.
-        Mono<T> plain = locks.withLock(key, callOptions, work);
-        Mono<RedisLock> acquisition = locks.acquireOrFail(key, callOptions.aroundWork());
-        return callWithHooks(hooks -> {
-            Mono<RedisLock> wrapped = hooks.decorateAcquisition.apply(acquisition);
-            // If no hook has wrapped the acquisition, use withLock, as the default method promises to decorators.
-            // Otherwise build the same call around the wrapped acquisition, which withLock cannot be given.
-            return loader.lookUpOrElse((wrapped == acquisition ? plain : GuardedWork.one(wrapped, callOptions, work))
-                    .contextWrite(hooks.detachContext).onErrorResume(LockNotAcquiredException.class,
-                            loader::lookUpOrFail));
-        });
     }
 
     /**
@@ -112,15 +87,13 @@ public final class SingleFlight {
                 .contextWrite(inner -> CallContext.withoutUsingWhenOwnership(inner.delete(LocksDecoratorHooks.class))));
     }
 
-    private static <T> ValueLookupAndComputation<T> createLoader(ReactiveRedisLocks locks,
-            String key,
-            LockOptions options, Mono<T> lookup, Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
+    public static void checkArguments(LockOptions options, Mono<?> lookup, Function<?, ?> compute) {
         Objects.requireNonNull(options, "options");
         if (options.permits().isPresent() || options.isReadLock() || options.isReentrant()) {
             throw new IllegalArgumentException("singleFlight cannot use permits, readLock() or reentrant(): several "
                     + "callers would compute at once. Pass options without them, not " + options);
         }
-        return new ValueLookupAndComputation<>(key, options, Objects.requireNonNull(lookup, "lookup"),
-                Objects.requireNonNull(compute, "compute"), new SelfDeadlockDetectionKey(locks, key));
+        Objects.requireNonNull(lookup, "lookup");
+        Objects.requireNonNull(compute, "compute");
     }
 }

@@ -159,7 +159,7 @@ final class SingleFlightExecution<T> {
 
     private LockNotAcquiredException notAcquiredError(Duration waited) {
         RedisLock held = lock;
-        return held == null ? new LockNotAcquiredException(key.name(), 1, waited, null)
+        return held == null ? new LockNotAcquiredException(key.name(), 1, waited, null, null)
                 : new LockNotAcquiredException(key.name(), 1, waited, held.remaining(),
                         Duration.ofNanos(flightRegistry.time.nanoTime() - acquiredNanos));
     }

@@ -4,6 +4,7 @@ import static io.redislock.testsupport.Await.PATIENCE;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.LockLoss;
+import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ForwardingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
@@ -23,6 +24,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Function;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
@@ -140,6 +142,12 @@ class CachesUnderStressTest {
     void evictionPassesADecoratorOnTheCallersThread() {
         InMemoryLocks shared = new InMemoryLocks();
         ReactiveRedisLocks ofTenant = new ForwardingLocks(shared) {
+            @Override
+            public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
+                    Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
+                return delegate().singleFlight(TENANT.get() + key, options, lookup, compute);
+            }
+
             @Override
             public Mono<String> query(String key) {
                 return super.query(TENANT.get() + key);

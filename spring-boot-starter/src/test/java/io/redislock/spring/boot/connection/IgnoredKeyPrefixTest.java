@@ -4,8 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.mockito.Mockito.mock;
 
 import io.lettuce.core.RedisClient;
-import io.redislock.reactor.ForwardingLocks;
+import io.micrometer.observation.ObservationRegistry;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.micrometer.ObservedLocks;
 import io.redislock.spring.boot.Contexts;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.support.FlushedLog;
@@ -89,7 +90,8 @@ class IgnoredKeyPrefixTest {
 
     @Test
     void decoratorOfLocksThatHaveThePrefixIsNotLogged(CapturedOutput log) {
-        assertStarts(prefixed.withBean(ReactiveRedisLocks.class, () -> new ForwardingLocks(locks("shop:")) { }));
+        assertStarts(prefixed.withBean(ReactiveRedisLocks.class,
+                () -> new ObservedLocks(locks("shop:"), ObservationRegistry.NOOP)));
 
         assertThat(FlushedLog.read(log)).doesNotContain(WARNING);
     }

@@ -1,6 +1,5 @@
 package io.redislock.spring.boot.internal.connection;
 
-import io.redislock.LocalHold;
 import io.redislock.LockInfo;
 import io.redislock.LockListener;
 import io.redislock.LockOptions;
@@ -11,6 +10,7 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.thread.AsyncLogger;
@@ -110,10 +110,15 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     @Override
     public <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
             Function<? super RedisLock, ? extends Mono<? extends T>> compute) {
-        Mono<T> unreached = ReactiveRedisLocks.super.singleFlight(key, options, lookup, compute);
+        SingleFlight.checkArguments(options, lookup, compute);
+        Mono<T> unreached = notReached(key, options);
         return transactions.aroundSingleFlight(key, lookup, checkedLookup -> {
-            ReactiveRedisLocks locks = connection.current();
-            return locks == null ? unreached : locks.singleFlight(key, options, checkedLookup, compute);
+            Mono<T> flight = Mono.defer(() -> {
+                ReactiveRedisLocks locks = connection.current();
+                return locks == null ? unreached : locks.singleFlight(key, options, checkedLookup, compute);
+            });
+            // A hit needs no locks, and they may have connected by the time of a miss.
+            return connection.current() == null ? checkedLookup.switchIfEmpty(flight) : flight;
         });
     }
 
@@ -133,12 +138,6 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
         LockKey.of("", key);
         return Mono.defer(() -> Mono.justOrEmpty(connection.current()))
                 .flatMap(locks -> locks.revoke(key)).defaultIfEmpty(false);
-    }
-
-    @Override
-    public List<LocalHold> holds() {
-        ReactiveRedisLocks locks = connection.current();
-        return locks == null ? List.of() : locks.holds();
     }
 
     @Override
