@@ -41,7 +41,7 @@ public final class Documentation {
                     "README.md", "CONTRIBUTING.md", "CHANGELOG.md", "SECURITY.md", "examples/webflux/README.md",
                     "consumers/ktor-grpc/README.md", "consumers/quarkus/README.md", "benchmarks/README.md",
                     "consumers/kafka/README.md", "consumers/rabbit/README.md",
-                    ".ci/README.md", ".ci/ordinary-service/README.md", ".ci/releases/UPGRADING.md",
+                    ".ci/README.md", ".ci/ordinary-service/README.md",
                     ".ci/releases/README.md", "reactor-adapter/src/test/README.md");
             Stream.concat(others.map(top::resolve), docs)
                     .filter(file -> file.toString().endsWith(".md"))

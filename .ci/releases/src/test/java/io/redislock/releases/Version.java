@@ -16,10 +16,10 @@ record Version(String name, List<Path> jars) {
         return new Version("current", ownClassPath().filter(Version::isPublished).toList());
     }
 
-    /** The releases that {@code .ci/compatibility} has chosen and built. */
+    /** The releases that {@code .ci/compatibility} has built. */
     static List<Version> releases() throws IOException {
         List<Version> releases = new ArrayList<>();
-        for (String commit : Files.readAllLines(Path.of("target/chosen.txt"))) {
+        for (String commit : Files.readAllLines(Path.of("commits.txt"))) {
             try (Stream<Path> jars = Files.list(Path.of("target/jars", commit))) {
                 releases.add(new Version(commit.substring(0, 7), jars.toList()));
             }
@@ -29,7 +29,7 @@ record Version(String name, List<Path> jars) {
 
     /** Whether it has readers, permits and the queue between processes. */
     boolean sharesAndQueues() {
-        return !List.of("cb78e67", "06a383b").contains(name);
+        return !name.equals("cb78e67");
     }
 
     /** Whether it writes and reads the notes that name a lock's holder. */
