@@ -180,10 +180,9 @@
       <scope>test</scope>
     </dependency>
     <dependency>
-      <!-- A database with reactive transactions. -->
       <groupId>org.springframework</groupId>
       <artifactId>spring-r2dbc</artifactId>
-      <scope>test</scope>
+      <optional>true</optional>
     </dependency>
     <dependency>
       <groupId>org.springframework</groupId>

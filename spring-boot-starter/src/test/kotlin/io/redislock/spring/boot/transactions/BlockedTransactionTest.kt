@@ -8,6 +8,8 @@ import java.time.Duration
 import java.util.concurrent.CompletableFuture
 import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.awaitCancellation
+import kotlinx.coroutines.delay
+import kotlinx.coroutines.reactor.awaitSingle
 import kotlinx.coroutines.reactor.awaitSingleOrNull
 import kotlinx.coroutines.reactor.mono
 import kotlinx.coroutines.withContext
@@ -22,6 +24,7 @@ import org.junit.jupiter.params.provider.ValueSource
 import org.springframework.boot.test.system.CapturedOutput
 import org.springframework.boot.test.system.OutputCaptureExtension
 import org.springframework.dao.DataAccessResourceFailureException
+import org.springframework.transaction.reactive.executeAndAwait
 import reactor.core.publisher.Mono
 import reactor.util.context.Context
 
@@ -122,6 +125,62 @@ internal class BlockedTransactionTest {
 
         assertThat(call).failsWithin(Await.PATIENCE).withThrowableThat().withMessageContaining("has not stopped")
         assertThat(ledger.committedRows()).containsExactly(3)
+    }
+
+    @Test
+    @Tag("slow")
+    @Tag("versions")
+    fun cleanUpThatWaitsForTheTransactionsConnectionGetsIt() = LedgerApplication.run("redislock.expiry=1s") {
+        val ledger = Ledger()
+        val begun = CompletableFuture<Unit>()
+        val lateWrite = CompletableFuture<Throwable?>()
+        val body = suspend {
+            try {
+                secondDatabase.write(ledger.id, 1).awaitSingleOrNull()
+                begun.complete(Unit)
+                awaitCancellation()
+            } finally {
+                withContext(NonCancellable) {
+                    secondDatabase.write(ledger.id, 2).contextWrite { Context.empty() }.awaitSingleOrNull()
+                    delay(TIMEOUT.toMillis())
+                    val late = runCatching { secondDatabase.write(ledger.id, 3).awaitSingleOrNull() }
+                    lateWrite.complete(late.exceptionOrNull())
+                }
+            }
+        }
+        val call = ledger.start(locks.withLock(ledger.key) { mono { secondOperator.executeAndAwait<Int> { body() } } })
+        assertThat(begun).succeedsWithin(Await.PATIENCE)
+
+        call.cancel(false)
+
+        assertThat(locks.withLock(ledger.key) { Mono.just(lateWrite.isDone) }.block(Await.PATIENCE)!!).isTrue()
+        assertThat(lateWrite.get()).isInstanceOf(DataAccessResourceFailureException::class.java)
+        assertThat(secondDatabase.rows(ledger.id)).containsExactly(2)
+    }
+
+    @Test
+    @Tag("slow")
+    @Tag("versions")
+    @EnabledIfSystemProperty(named = "redislock.postgres", matches = ".+")
+    fun bodyThatWritesOnLeavesItsConnectionToTheRollback() = LedgerApplication.run("redislock.expiry=1s") {
+        val ledger = Ledger()
+        val begun = CompletableFuture<ObservedDatabase.ObservedConnection>()
+        val cleanedUp = CompletableFuture<Unit>()
+        val body: suspend () -> Int = {
+            withContext(NonCancellable) {
+                begun.complete(ledger.currentConnection().awaitSingle())
+                ledger.write(1).repeat().onErrorComplete().then().awaitSingleOrNull()
+                requiresNew.mono(ledger.write(2).thenReturn(0)).awaitSingle().also { cleanedUp.complete(Unit) }
+            }
+        }
+        val call = ledger.start(locks.withLock(ledger.key) { mono { required.suspending(body) } })
+        assertThat(begun).succeedsWithin(Await.PATIENCE)
+
+        call.cancel(false)
+
+        assertThat(cleanedUp).succeedsWithin(Await.PATIENCE)
+        assertThat(ledger.committedRows()).containsExactly(2)
+        assertThat(begun.get().wasClosedInTransaction).isFalse()
     }
 
     private companion object {

@@ -40,6 +40,8 @@ internal class LedgerApplication(
 
         fun replace(row: Int) = database.replace(id, row)
 
+        fun currentConnection() = database.currentConnection()
+
         fun select() = database.select(id)
 
         fun start(call: Publisher<*>): CompletableFuture<*> = Flux.from(call).then()

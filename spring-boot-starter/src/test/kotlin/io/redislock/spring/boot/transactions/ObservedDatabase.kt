@@ -75,6 +75,9 @@ internal class ObservedDatabase(url: String, private val table: String, size: In
         var afterCommit: () -> Unit = {}
 
         @Volatile
+        var wasClosedInTransaction = false
+
+        @Volatile
         private var transaction = NO_TRANSACTION
 
         init {
@@ -100,6 +103,7 @@ internal class ObservedDatabase(url: String, private val table: String, size: In
         override fun rollbackTransaction() = send(End.ROLLBACK, Mono.from(actual.rollbackTransaction()))
 
         override fun close() = Mono.from(actual.close()).doOnSuccess { borrowed.open -= this }
+            .doOnSubscribe { if (transaction != NO_TRANSACTION) wasClosedInTransaction = true }
 
         private fun send(kind: End, command: Mono<Void>): Mono<Void> = Mono.defer {
             borrowed.report("$kind of $transaction")

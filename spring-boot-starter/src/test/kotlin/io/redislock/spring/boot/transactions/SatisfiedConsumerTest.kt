@@ -69,6 +69,21 @@ internal class SatisfiedConsumerTest {
         assertThat(call).succeedsWithin(Await.PATIENCE)
     }
 
+    @Test
+    fun cancelHandlerOfTheStreamCommitsNothing() = LedgerApplication.run {
+        val ledger = Ledger()
+        val body = Flux.usingWhen(
+            ledger.write(1).thenReturn(0),
+            { ledger.select().concatWith(Flux.never()) },
+            { ledger.write(2).then(ledger.write(3)) },
+        )
+
+        val call = ledger.start(locks.withLock(ledger.key) { operator.transactional(body).next() })
+
+        assertThat(call).succeedsWithin(Await.PATIENCE)
+        assertThat(ledger.committedRows()).isEmpty()
+    }
+
     private fun LedgerApplication.ledgerWithARow() = Ledger().also { it.write(1).block(Await.PATIENCE) }
 
     private fun withStoppedClock(test: LedgerApplication.(VirtualTimeScheduler) -> Unit) = LedgerApplication.run {

@@ -10,7 +10,7 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * Tells whether a statement can still follow the cancel of a stream.
+ * Tells whether another thread may be about to send a statement when a stream is cancelled.
  *
  * <p>A statement looks its transaction up in the Reactor context, checks for a cancel, and is then sent. So it can be
  * late only if another thread than the cancelling one has looked the transaction up. A coroutine copies the context,
@@ -39,7 +39,7 @@ final class BodyThreads {
     }
 
     /** Call this after the cancel has reached the body. */
-    boolean mayStillSend() {
+    boolean mayAnotherThreadSend() {
         return several || !emitted;
     }
 

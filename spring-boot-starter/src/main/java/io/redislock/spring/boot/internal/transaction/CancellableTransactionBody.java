@@ -89,9 +89,13 @@ final class CancellableTransactionBody {
         return started;
     }
 
-    /** Whether a cancel has interrupted the body, and another thread may be about to send one of its statements. */
-    boolean mayStillSend() {
-        return unfinished && threads.mayStillSend();
+    /** Returns true while the body runs, and for good if it was cancelled while it ran. */
+    boolean isUnfinished() {
+        return unfinished;
+    }
+
+    boolean mayAnotherThreadSend() {
+        return threads.mayAnotherThreadSend();
     }
 
     /** Must be called when the transaction has ended, to prevent a leak of {@link WorkTracker}. */

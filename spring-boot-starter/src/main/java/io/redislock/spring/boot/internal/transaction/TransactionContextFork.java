@@ -51,7 +51,8 @@ final class TransactionContextFork {
         entries = TransactionContextManager.getOrCreateContext().apply(entries);
         TransactionContext original = entries.get(TransactionContext.class);
         TransactionLoan.reconcile(original);
-        return original.getSynchronizations() == null ? null : new TransactionContextFork(entries, original);
+        return original.getSynchronizations() == null && !HiddenConnections.existIn(original) ? null
+                : new TransactionContextFork(entries, original);
     }
 
     private static Context newSpringEntries() {
