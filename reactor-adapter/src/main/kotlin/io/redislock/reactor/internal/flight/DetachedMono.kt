@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.flight
 
+import io.redislock.reactor.internal.work.ThreadMarkingElement
 import io.redislock.reactor.internal.work.WorkScope
 import kotlin.coroutines.CoroutineContext
 import kotlinx.coroutines.CoroutineScope
@@ -24,7 +25,7 @@ internal fun detachedMono(
 ): Mono<Any> =
     Mono.create { sink ->
         val context = Context.of(sink.contextView())
-        val scope = CoroutineScope(caller.minusKey(Job) + ReactorContext(context))
+        val scope = CoroutineScope(caller.minusKey(Job) + ReactorContext(context) + ThreadMarkingElement)
         var value: Any? = null
         val job = scope.async(start = CoroutineStart.LAZY) { value = block() }
         val hold = WorkScope.current(context)?.deferRelease { job.isCancelled }

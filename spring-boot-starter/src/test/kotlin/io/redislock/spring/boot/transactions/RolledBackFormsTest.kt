@@ -11,7 +11,7 @@ import io.redislock.testsupport.Documentation
 import java.util.UUID
 import java.util.concurrent.CompletableFuture
 import kotlinx.coroutines.Dispatchers
-import kotlinx.coroutines.reactor.awaitSingleOrNull
+import kotlinx.coroutines.reactor.mono
 import kotlinx.coroutines.runBlocking
 import kotlinx.coroutines.withContext
 import org.assertj.core.api.Assertions.assertThat
@@ -33,9 +33,9 @@ class RolledBackFormsTest {
     enum class Form(val rollsBack: Boolean, val run: Service.() -> Unit) {
         BLOCKING_LOCKS(true, { locked { last { loseAndWrite() } } }),
         CALLABLE(true, { locks.withLockCallable(KEY) { last { loseAndWrite() } }.block() }),
-        REENTRANT_CALLABLE(true, {
+        COROUTINE(true, {
             val bank = Bank(locks) { _, _ -> last { loseAndWrite() } }
-            runBlocking { locks.withLockAndAwait(KEY) { bank.deposit(1, 10) } }
+            runBlocking { bank.deposit(1, 10) }
         }),
         SEPARATE_READ_AND_SAVE(false, {
             locked {
@@ -47,8 +47,8 @@ class RolledBackFormsTest {
         RETRY_INSIDE_THE_LOCK(false, {
             locked { last { runCatching { loseAndWrite() }.onFailure { database.transaction { database.write() } } } }
         }),
-        DISPATCHER(false, {
-            runBlocking { locks.withLockAndAwait(KEY) { withContext(Dispatchers.IO) { last { loseAndWrite() } } } }
+        COROUTINE_IN_A_PIPELINE(false, {
+            locks.withLock(KEY) { mono(Dispatchers.IO) { last { loseAndWrite() } } }.block()
         }),
         BOUNDED_ELASTIC(false, {
             val work = Mono.fromCallable { last { loseAndWrite() } }.subscribeOn(Schedulers.boundedElastic())
@@ -120,9 +120,9 @@ class RolledBackFormsTest {
     class Bank(private val locks: ReactiveRedisLocks, private val accounts: Accounts) {
         // snippet: jdbc
         suspend fun deposit(id: Long, amount: Long) {
-            locks.withLockCallable("account:$id", locks.defaults().reentrant().finishOnCancel()) {
-                accounts.deposit(id, amount) // @Transactional: it reads and writes
-            }.awaitSingleOrNull()
+            locks.withLockAndAwait("account:$id") {
+                withContext(Dispatchers.IO) { accounts.deposit(id, amount) } // @Transactional: it reads and writes
+            }
         }
         // end
     }
