@@ -248,26 +248,27 @@ public final class LockOptions {
     /**
      * Lets work that has begun run to its end under the lock when the call is cancelled. Its values are then discarded
      * and its error is logged. A cancel still ends the wait for the lock, and a lost lock still cancels the work.
-     * Without this option a cancel cancels the work. It affects a lock from {@code acquire} only within
-     * {@code RedisLock.usingWhen}.
+     * Without this option a cancel, such as that of a {@code timeout}, cancels the work. It affects a lock from
+     * {@code acquire} only within {@code RedisLock.usingWhen}.
      *
      * <p>Not for endless streams: after a cancel they run without backpressure until the maximum hold.
      *
      * @return a changed copy
      */
     public LockOptions finishOnCancel() {
-        return with(copy -> copy.finishOnCancel = true);
+        return with(copy -> copy.onCancel = OnCancel.FINISH);
     }
 
     /**
-     * Lets a cancel stop the work. This is the default; it undoes an earlier {@link #finishOnCancel()}, and does
-     * nothing else. So a cancel of enclosing work with that option still does not reach this call, and the computation
-     * of {@code singleFlight} still finishes.
+     * Lets every cancel stop the work, even that of a client's disconnect, which the Spring Boot starter otherwise
+     * makes wait for the work. Use it for a long poll. It undoes an earlier {@link #finishOnCancel()}. A cancel that
+     * waits for other work, such as the enclosing work, still does not reach this call, and the computation of
+     * {@code singleFlight} still finishes.
      *
      * @return a changed copy
      */
     public LockOptions stopOnCancel() {
-        return with(copy -> copy.finishOnCancel = false);
+        return with(copy -> copy.onCancel = OnCancel.STOP);
     }
 
     /**
@@ -434,7 +435,12 @@ public final class LockOptions {
 
     /** {@return whether work outlasts a cancel, see {@link #finishOnCancel()}} */
     public boolean isFinishOnCancel() {
-        return values.finishOnCancel;
+        return values.onCancel == OnCancel.FINISH;
+    }
+
+    /** {@return whether even a client's disconnect stops the work at once, see {@link #stopOnCancel()}} */
+    public boolean isStopOnCancel() {
+        return values.onCancel == OnCancel.STOP;
     }
 
     /** {@return the most holders at a time, see {@link #permits(int)}; empty for an ordinary lock or a read lock} */
@@ -483,6 +489,7 @@ public final class LockOptions {
                         : values.maxHold.equals(NO_RENEWAL) ? "not renewed" : values.maxHold)
                 + ", holdAtLeast=" + holdAtLeast() + (holdAfter().isZero() ? "" : ", holdAfter=" + holdAfter())
                 + ", fenced=" + isFenced() + (isFinishOnCancel() ? ", finishOnCancel" : "")
+                + (isStopOnCancel() ? ", stopOnCancel" : "")
                 + (values.permits == NO_PERMITS ? "" : ", permits=" + values.permits)
                 + (isReadLock() ? ", readLock" : "") + (isReentrant() ? ", reentrant" : "")
                 + (replicas() == 0 ? "" : ", replicas=" + replicas())
@@ -494,6 +501,8 @@ public final class LockOptions {
         change.accept(copy);
         return new LockOptions(copy);
     }
+
+    private enum OnCancel { NOT_SET, FINISH, STOP }
 
     /** The defaults at first. Changed only before options are made of them, whose final field publishes them safely. */
     private static final class Values implements Cloneable {
@@ -509,7 +518,7 @@ public final class LockOptions {
         Duration holdAtLeast = Duration.ZERO;
         Duration holdAfter = Duration.ZERO;
         boolean fenced;
-        boolean finishOnCancel;
+        OnCancel onCancel = OnCancel.NOT_SET;
         int permits = NO_PERMITS;
         boolean readLock;
         boolean reentrant;
@@ -518,7 +527,7 @@ public final class LockOptions {
 
         List<@Nullable Object> all() {
             return Arrays.asList(name, expiry, maxRetries, retryDelay, maxRetryDelay, jitter, waitAtMost,
-                    commandTimeout, maxHold, holdAtLeast, fenced, finishOnCancel, permits, readLock, reentrant,
+                    commandTimeout, maxHold, holdAtLeast, fenced, onCancel, permits, readLock, reentrant,
                     replicas, connectedReplicas, holdAfter);
         }
 

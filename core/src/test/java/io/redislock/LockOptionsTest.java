@@ -129,9 +129,11 @@ class LockOptionsTest {
     }
 
     @Test
-    void stopOnCancelOnlyUndoesFinishOnCancelAndTheLastCallWins() {
-        assertThat(DEFAULTS.stopOnCancel()).isEqualTo(DEFAULTS).hasSameHashCodeAs(DEFAULTS);
-        assertThat(DEFAULTS.fenced().finishOnCancel().stopOnCancel()).isEqualTo(DEFAULTS.fenced());
+    void stopOnCancelDiffersFromTheDefaultAndTheLastCallWins() {
+        assertThat(DEFAULTS.isStopOnCancel()).isFalse();
+        assertThat(DEFAULTS.stopOnCancel().isStopOnCancel()).isTrue();
+        assertThat(DEFAULTS.stopOnCancel()).isNotEqualTo(DEFAULTS);
+        assertThat(DEFAULTS.fenced().finishOnCancel().stopOnCancel()).isEqualTo(DEFAULTS.fenced().stopOnCancel());
         assertThat(DEFAULTS.stopOnCancel().finishOnCancel().isFinishOnCancel()).isTrue();
     }
 

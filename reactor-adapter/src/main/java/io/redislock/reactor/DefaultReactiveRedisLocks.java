@@ -28,6 +28,7 @@ import io.redislock.reactor.internal.store.OutageReporter;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
+import io.redislock.reactor.internal.work.RequestWork;
 import io.redislock.reactor.internal.work.ThreadLocalRestoringSubscriber;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -213,10 +214,17 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         if (options.isFenced()) {
             lockKey.companion(); // throws if the key cannot have one
         }
-        // An owned acquisition keeps its context, which an operator such as cache() would empty on a cancel.
-        return Mono.deferContextual(context -> UsingWhenLocksToRelease.findResponsibleForRelease(context) == null
-                ? acquisition(lockKey, options, emptyWhenBusy)
-                : acquisition(lockKey, options.aroundWork(), emptyWhenBusy).contextWrite(Function.identity()));
+        return Mono.deferContextual(context ->
+                RequestWork.admit(context, time, acquisitionForOwner(context, lockKey, options, emptyWhenBusy)));
+    }
+
+    private Mono<RedisLock> acquisitionForOwner(ContextView context, LockKey lockKey, LockOptions options,
+            boolean emptyWhenBusy) {
+        if (UsingWhenLocksToRelease.findResponsibleForRelease(context) != null) {
+            // An owned acquisition keeps its context, which an operator such as cache() would empty on a cancel.
+            return acquisition(lockKey, options.aroundWork(), emptyWhenBusy).contextWrite(Function.identity());
+        }
+        return acquisition(lockKey, options, emptyWhenBusy);
     }
 
     private Mono<RedisLock> acquisition(LockKey lockKey, LockOptions options, boolean emptyWhenBusy) {

@@ -12,6 +12,7 @@ import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.waiting.Waiter;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
+import io.redislock.reactor.internal.work.RequestWork;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
@@ -117,7 +118,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
     public void delivered(RedisLock lock, ContextView context) {
         UsingWhenLocksToRelease locksToRelease = UsingWhenLocksToRelease.findResponsibleForRelease(context);
         if (locksToRelease != null) {
-            if (!locksToRelease.tryAdd((LockHandle) lock, lock, options.isFinishOnCancel())) {
+            if (!locksToRelease.tryAdd((LockHandle) lock, lock, options)) {
                 abandon(lock, context);
             }
             return;
@@ -125,6 +126,10 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
         WorkScope scope = CallContext.of(context).acquiringScope();
         if (scope == null) {
             ((LockHandle) lock).onUsed();
+            RequestWork request = RequestWork.of(context);
+            if (request != null) {
+                request.markBegun();
+            }
             return;
         }
         scope.addGrant((LockHandle) lock, scheduler);

@@ -1,6 +1,7 @@
 package io.redislock.reactor
 
 import io.redislock.LockLostException
+import io.redislock.LockOptions
 import io.redislock.RedisLockException
 import io.redislock.reactor.internal.composed.LeaderElection
 import io.redislock.reactor.internal.work.GuardedWork
@@ -40,17 +41,20 @@ import reactor.core.publisher.Sinks
  * a result the lock can mostly be handed on from any thread. After a failure or a cancel it is not handed on: a `Mono`
  * that was awaited then may still be in the middle of a step.
  *
+ * @param stream whether the block emits to a flow or leads, and so may never end
  * @param original the application's own function, which [block] may wrap
  */
 @JvmSynthetic
 internal suspend fun <T> Mono<RedisLock>.thenLocked(
-    finishOnCancel: Boolean,
+    options: LockOptions,
+    stream: Boolean,
     original: Any,
     block: suspend CoroutineScope.(RedisLock) -> T,
 ): T {
     val caller = currentCoroutineContext()
     // This is decided here, because nothing may fail between the block and the release.
     val success = if (caller.hasTurns()) WorkEnd.ON_ALL_THREADS else WorkEnd.ON_THIS_THREAD
+    val finishOnCancel = options.isFinishOnCancel
     val scope = WorkScope(caller.reactor())
     val lock = checkNotNull(contextWrite(scope::contextForAcquisition).awaitLock()) { "busy is an error here" }
     val steps = WorkProtocol(scope, SingleLockGuard(lock), caller.reactor())
@@ -59,6 +63,7 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
     val running = scope.deferRelease { lock.loss().isPresent || (!finishOnCancel && caller[Job]?.isCancelled == true) }
     val outcome =
         runCatching {
+            steps.joinRequest(!stream && !options.isStopOnCancel)?.awaitValue()
             withReactorContext(scope.contextForWork(caller.reactor())) {
                 if (finishOnCancel) {
                     despiteCancel(lock, scope) { whileHeld(steps, scope, scope.enclosingLockLosses()) { block(lock) } }
@@ -81,7 +86,7 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
         ofBlock?.addSuppressed(ofLock)
     }
     outcome.onSuccess { warnIfUnawaited(it, original, lock) }
-    steps.chooseFailure(ofBlock, ofLock)?.let { throw it }
+    steps.conclude(ofBlock, ofLock)?.let { throw it }
     return outcome.getOrThrow()
 }
 
@@ -91,7 +96,7 @@ internal suspend fun LeaderElection.ElectAndLeadCycle.serve(
     block: suspend CoroutineScope.(RedisLock) -> Unit,
 ): LeaderElection.ElectAndLeadCycle? =
     try {
-        acquireLeadership().thenLocked(finishOnCancel = false, original = block, block)
+        acquireLeadership().thenLocked(LockOptions.defaults(), stream = true, original = block, block)
         null
     } catch (failure: RedisLockException) {
         when {

@@ -63,7 +63,7 @@ public suspend fun <T> ReactiveRedisLocks.withLockAndAwait(
     key: String,
     options: LockOptions,
     block: suspend CoroutineScope.(RedisLock) -> T,
-): T = acquireOrFail(key, options.aroundWork()).thenLocked(options.isFinishOnCancel, original = block, block)
+): T = acquireOrFail(key, options.aroundWork()).thenLocked(options, stream = false, original = block, block)
 
 /**
  * As [withLockAndAwait], but returns `null` when the lock stayed busy and [block] was not called. A busy lock inside
@@ -99,7 +99,10 @@ public fun <T> ReactiveRedisLocks.withLockAsFlow(
     key: String,
     options: LockOptions,
     block: suspend (RedisLock) -> Flow<T>,
-): Flow<T> = lockstepFlow { collector -> withLockAndAwait(key, options) { lock -> block(lock).collect(collector) } }
+): Flow<T> = lockstepFlow { collector ->
+    acquireOrFail(key, options.aroundWork())
+        .thenLocked(options, stream = true, original = block) { lock -> block(lock).collect(collector) }
+}
 
 /** As the other [withLocksAndAwait] with the default options of these locks. */
 public suspend fun <T> ReactiveRedisLocks.withLocksAndAwait(
@@ -119,7 +122,7 @@ public suspend fun <T> ReactiveRedisLocks.withLocksAndAwait(
     options: LockOptions,
     block: suspend CoroutineScope.(Map<String, RedisLock>) -> T,
 ): T = MultiKeyAcquisition.acquireOrFail(this, keys, options.aroundWork())
-    .thenLocked(options.isFinishOnCancel, original = block) { all -> block(MultiKeyAcquisition.locksByKey(all)) }
+    .thenLocked(options, stream = false, original = block) { all -> block(MultiKeyAcquisition.locksByKey(all)) }
 
 /**
  * As [withLocksAndAwait], but returns `null` when one of the locks stayed busy. Then [block] was not called, and the
@@ -152,7 +155,12 @@ public fun <T> ReactiveRedisLocks.withLocksAsFlow(
     block: suspend (Map<String, RedisLock>) -> Flow<T>,
 ): Flow<T> {
     val snapshot = keys.toList()
-    return lockstepFlow { collector -> withLocksAndAwait(snapshot, options) { block(it).collect(collector) } }
+    return lockstepFlow { collector ->
+        MultiKeyAcquisition.acquireOrFail(this, snapshot, options.aroundWork())
+            .thenLocked(options, stream = true, original = block) { all ->
+                block(MultiKeyAcquisition.locksByKey(all)).collect(collector)
+            }
+    }
 }
 
 /** As the other [whileLeaderAndAwait] with the default options of these locks. */

@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.testsupport.Documentation;
 import java.io.IOException;
 import java.nio.file.Files;
-import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -22,8 +21,6 @@ final class Guide {
             "atLeast = \"5m\"", "atLeast = \"2s\"",
             "holdAtLeast(Duration.ofHours(12))", "holdAtLeast(Duration.ofSeconds(1))",
             "holdAfter = \"5m\"", "holdAfter = \"1s\"");
-
-    private static final String FINISH_METHODS = "finish-methods-on-cancel";
 
     private static final Pattern TYPE =
             Pattern.compile("^(?:\\w+ )*(?:class|interface|record) (\\w+)", Pattern.MULTILINE);
@@ -65,19 +62,11 @@ final class Guide {
     }
 
     /** The YAML blocks as one application.yml, with these settings in place of the URL of Redis. */
-    String yaml(List<String> redis) throws IOException {
+    String yaml(List<String> redis) {
         List<String> withoutKubernetes = blocks("yaml").stream().filter(block -> !block.startsWith("spec:")).toList();
         String yaml = String.join("---\n", withoutKubernetes);
         yaml = replace(yaml, "connection.url: redis://localhost:6379", ""); // the service has Spring Data Redis
-        if (!isKnownToTheTestedJars(FINISH_METHODS)) { // an older release would warn of it
-            yaml = replace(yaml, FINISH_METHODS, "# " + FINISH_METHODS);
-        }
         return replace(yaml, "url: redis://localhost:6379", String.join("\n    ", redis));
-    }
-
-    private static boolean isKnownToTheTestedJars(String property) throws IOException {
-        return Files.readString(Path.of(System.getProperty("service.build"),
-                "spring-boot-starter/target/classes/META-INF/spring-configuration-metadata.json")).contains(property);
     }
 
     List<String> sql() {

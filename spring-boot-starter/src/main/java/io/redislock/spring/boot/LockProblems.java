@@ -4,9 +4,11 @@ import io.redislock.LockLostException;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockUnavailableException;
 import io.redislock.internal.lease.WorkErrorMarker;
+import io.redislock.reactor.internal.work.RequestWork;
 import java.net.URI;
 import java.time.Duration;
 import java.util.List;
+import org.jspecify.annotations.Nullable;
 import org.springframework.core.ResolvableType;
 import org.springframework.http.HttpHeaders;
 import org.springframework.http.HttpStatus;
@@ -24,8 +26,8 @@ import reactor.core.publisher.Mono;
 /**
  * Answers requests that failed because of a lock, as {@code application/problem+json}.
  *
- * <p>A lost lock is a 500, and none of the statuses that gateways repeat by themselves: the work had begun, and what it
- * sent may have arrived.
+ * <p>Once work has begun, what it sent may have arrived. A lost or unavailable lock is then a 500, and none of the
+ * statuses that gateways and clients repeat by themselves.
  *
  * <p>Not a controller advice, which sees no errors of filters, and none of the body of a functional endpoint. This also
  * comes after every advice of the application, whatever its order.
@@ -42,23 +44,32 @@ final class LockProblems implements WebExceptionHandler {
 
     @Override
     public Mono<Void> handle(ServerWebExchange exchange, Throwable error) {
+        return Mono.deferContextual(context -> handle(exchange, error, RequestWork.of(context)));
+    }
+
+    private Mono<Void> handle(ServerWebExchange exchange, Throwable error, @Nullable RequestWork request) {
         if (exchange.getResponse().isCommitted()) {
             return Mono.error(error);
         }
         Throwable failure = Exceptions.isRetryExhausted(error) ? error.getCause() : error;
+        boolean begun = request != null && request.hasBegun() || WorkErrorMarker.isFromWork(failure);
         if (failure instanceof LockNotAcquiredException busy) {
             retryAfter(exchange, busy.holderRemaining().orElse(Duration.ZERO)); // an estimate
-            return answer(exchange, problem(failure, HttpStatus.CONFLICT, "busy",
+            return answer(exchange, problem(begun, HttpStatus.CONFLICT, "busy",
                     busy.heldHereFor().isEmpty() ? "The lock is held by another request or process."
                             : "The lock is held by a request in this process."));
         }
+        if (failure instanceof LockUnavailableException && begun) {
+            return answer(exchange, problem(true, HttpStatus.INTERNAL_SERVER_ERROR, "unavailable",
+                    "Locks became unavailable after the work began. Find out what was done before you try again."));
+        }
         if (failure instanceof LockUnavailableException) {
             retryAfter(exchange, UNTIL_REDIS_IS_BACK);
-            return answer(exchange, problem(failure, HttpStatus.SERVICE_UNAVAILABLE, "unavailable",
+            return answer(exchange, problem(false, HttpStatus.SERVICE_UNAVAILABLE, "unavailable",
                     "Locks are unavailable."));
         }
         if (failure instanceof LockLostException lost) {
-            ProblemDetail problem = problem(failure, HttpStatus.INTERNAL_SERVER_ERROR, "lost",
+            ProblemDetail problem = problem(false, HttpStatus.INTERNAL_SERVER_ERROR, "lost",
                     "The lock was " + (lost.isRevoked() ? "revoked" : "lost")
                             + " while the work ran. Find out what was done before you try again.");
             problem.setProperty("reason", lost.reason());
@@ -71,10 +82,10 @@ final class LockProblems implements WebExceptionHandler {
         exchange.getResponse().getHeaders().set(HttpHeaders.RETRY_AFTER, Long.toString(RetryAfter.seconds(wait)));
     }
 
-    private static ProblemDetail problem(Throwable failure, HttpStatus status, String type, String detail) {
+    private static ProblemDetail problem(boolean sayWorkBegun, HttpStatus status, String type, String detail) {
         ProblemDetail problem = ProblemDetail.forStatusAndDetail(status, detail);
         problem.setType(URI.create("urn:redislock:" + type));
-        if (!(failure instanceof LockLostException) && WorkErrorMarker.isFromWork(failure)) {
+        if (sayWorkBegun) {
             problem.setProperty("workBegun", true);
         }
         return problem;

@@ -125,9 +125,9 @@ public @interface Locked {
     boolean finishOnCancel() default false;
 
     /**
-     * {@return whether a cancel stops the method, even if the defaults or a property would let it finish} It overrides
-     * both {@code redislock.finish-on-cancel} and {@code redislock.finish-methods-on-cancel}. Set it on a method that
-     * ends only when it is cancelled, such as a long poll. Cannot be combined with {@link #finishOnCancel()}. See
+     * {@return whether every cancel stops the method at once, even that of a client's disconnect} It overrides both
+     * {@code redislock.finish-on-cancel} and {@code redislock.finish-methods-on-cancel}. Set it on a method that ends
+     * only when it is cancelled, such as a long poll. Cannot be combined with {@link #finishOnCancel()}. See
      * {@link LockOptions#stopOnCancel()}.
      */
     boolean stopOnCancel() default false;

@@ -1,5 +1,6 @@
 package io.redislock.spring.boot;
 
+import io.redislock.spring.boot.internal.web.RequestWorkHandler;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
@@ -8,12 +9,13 @@ import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Conditional;
 import org.springframework.core.annotation.Order;
 import org.springframework.http.codec.ServerCodecConfigurer;
+import org.springframework.http.server.reactive.HttpHandlerDecoratorFactory;
 import org.springframework.web.reactive.DispatcherHandler;
 import org.springframework.web.server.WebExceptionHandler;
 
 /**
- * Answers the errors of locks that a WebFlux application does not handle, unless it has replaced Spring Boot's handler
- * of all errors.
+ * Lets locked work finish when its client disconnects. Also answers the errors of locks that a WebFlux application does
+ * not handle, unless it has replaced Spring Boot's handler of all errors.
  */
 @AutoConfiguration(beforeName = {
     "org.springframework.boot.webflux.autoconfigure.error.ErrorWebFluxAutoConfiguration", // since Boot 4
@@ -21,12 +23,17 @@ import org.springframework.web.server.WebExceptionHandler;
 })
 @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.REACTIVE)
 @ConditionalOnClass(DispatcherHandler.class)
-@Conditional(BooleanPropertyCondition.ProblemDetailsEnabled.class)
 public class RedisLockWebFluxAutoConfiguration {
+
+    @Bean
+    HttpHandlerDecoratorFactory redisLockRequestWork() {
+        return RequestWorkHandler::new;
+    }
 
     /** Has the order of Spring Boot's handler, and comes before it because it is defined before. */
     @Bean
     @Order(-1)
+    @Conditional(BooleanPropertyCondition.ProblemDetailsEnabled.class)
     @ConditionalOnMissingBean(type = {
         "org.springframework.boot.webflux.error.ErrorWebExceptionHandler", // since Boot 4
         "org.springframework.boot.web.reactive.error.ErrorWebExceptionHandler" // before Boot 4

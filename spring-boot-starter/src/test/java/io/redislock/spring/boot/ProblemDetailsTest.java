@@ -88,7 +88,7 @@ class ProblemDetailsTest {
 
     @Test
     void onlyAnErrorFromInsideLockedWorkSaysThatWorkHasBegun() throws Exception {
-        for (var inner : Map.of("innerBusy", 409, "innerUnavailable", 503).entrySet()) {
+        for (var inner : Map.of("innerBusy", 409, "innerUnavailable", 500).entrySet()) {
             HttpResponse<String> answer = get(application, "/controller/" + inner.getKey());
             assertThat(answer.statusCode()).isEqualTo(inner.getValue());
             assertThat(JsonPath.<Boolean>read(answer.body(), "$.workBegun")).isTrue();

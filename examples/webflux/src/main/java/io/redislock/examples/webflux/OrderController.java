@@ -34,7 +34,8 @@ class OrderController {
                 .name("orders") // the tag "lock" of its meters
                 .expiry(properties.expiry()) // 6 s: how long an order stays locked after its process died
                 .autoRenew(properties.maxHold()) // 5 min: how long its work may take
-                .fenced(); // lets the payment service refuse late writes
+                .fenced() // lets the payment service refuse late writes
+                .stopOnCancel(); // only for the demonstration: by default, a payment outlasts its client
     }
 
     /**

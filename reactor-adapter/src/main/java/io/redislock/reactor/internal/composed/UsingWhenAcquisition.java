@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.composed;
 
+import io.redislock.LockOptions;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.GuardedWorkOperator;
@@ -34,7 +35,7 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
             Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
         Objects.requireNonNull(work, "work");
         return new GuardedWorkOperator<UsingWhenLockLossGuard, T>(new UsingWhenAcquisition(acquisition),
-                guard -> guard, false, guard -> work.apply(guard.handle()));
+                guard -> guard, LockOptions.defaults(), guard -> work.apply(guard.handle()));
     }
 
     @Override

@@ -19,6 +19,7 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
     private final List<RedisLock> otherLocks;
     private final RedisLock allLocks;
     private final boolean finishOnCancel;
+    private final boolean stopOnCancel;
     private final UsingWhenLocksToRelease locksToRelease;
 
     /**
@@ -26,12 +27,13 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
      * @param otherLocks the other locks that it has acquired and not released, including any inside such a wrapper
      */
     UsingWhenLockLossGuard(RedisLock emittedLock, List<RedisLock> otherLocks, boolean finishOnCancel,
-            UsingWhenLocksToRelease locksToRelease) {
+            boolean stopOnCancel, UsingWhenLocksToRelease locksToRelease) {
         this.emittedLock = emittedLock;
         this.otherLocks = otherLocks;
         this.allLocks = otherLocks.isEmpty() ? emittedLock
                 : new CompositeLock(List.of(), Stream.concat(Stream.of(emittedLock), otherLocks.stream()).toList());
         this.finishOnCancel = finishOnCancel;
+        this.stopOnCancel = stopOnCancel;
         this.locksToRelease = locksToRelease;
     }
 
@@ -51,6 +53,11 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
     @Override
     public boolean shouldFinishOnCancel() {
         return finishOnCancel;
+    }
+
+    @Override
+    public boolean shouldStopOnCancel() {
+        return stopOnCancel;
     }
 
     /**

@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.composed;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
@@ -54,14 +55,14 @@ public final class UsingWhenLocksToRelease {
         final UndecoratedGrantedLock grant;
         final RedisLock handle;
         /** Stored separately, because for a reentrant call {@code grant.options()} are those of the outer call. */
-        final boolean finishOnCancel;
+        final LockOptions options;
         /** When this lock first blocked a request of its own acquisition. Guarded by the tracker's monitor. */
         @Nullable Long blockingSinceNanos;
 
-        TrackedLock(UndecoratedGrantedLock grant, RedisLock handle, boolean finishOnCancel) {
+        TrackedLock(UndecoratedGrantedLock grant, RedisLock handle, LockOptions options) {
             this.grant = grant;
             this.handle = handle;
-            this.finishOnCancel = finishOnCancel;
+            this.options = options;
         }
     }
 
@@ -101,13 +102,13 @@ public final class UsingWhenLocksToRelease {
     }
 
     /** Returns false if the {@code usingWhen} has already ended, in which case the caller must release the lock. */
-    public synchronized boolean tryAdd(UndecoratedGrantedLock grant, RedisLock handle, boolean finishOnCancel) {
+    public synchronized boolean tryAdd(UndecoratedGrantedLock grant, RedisLock handle, LockOptions options) {
         if (ended) {
             return false;
         }
         // Forget released locks, or endless retries would fill the list.
         trackedLocks.removeIf(each -> each.grant.isReleasedByHolder());
-        return trackedLocks.add(new TrackedLock(grant, handle, finishOnCancel));
+        return trackedLocks.add(new TrackedLock(grant, handle, options));
     }
 
     /**
@@ -204,16 +205,18 @@ public final class UsingWhenLocksToRelease {
     synchronized UsingWhenLockLossGuard createGuard(RedisLock emitted, WorkScope work) {
         List<RedisLock> others = new ArrayList<>();
         boolean finishOnCancel = false;
+        boolean stopOnCancel = false;
         for (TrackedLock each : trackedLocks) {
             if (!each.grant.isReleasedByHolder()) {
                 work.addGrant(each.grant, null);
-                finishOnCancel |= each.finishOnCancel;
+                finishOnCancel |= each.options.isFinishOnCancel();
+                stopOnCancel |= each.options.isStopOnCancel();
                 if (each.handle != emitted) {
                     others.add(each.handle);
                 }
             }
         }
-        return new UsingWhenLockLossGuard(emitted, others, finishOnCancel, this);
+        return new UsingWhenLockLossGuard(emitted, others, finishOnCancel, stopOnCancel && !finishOnCancel, this);
     }
 
     /** If the result is true, the caller must release {@code emitted} itself. Otherwise nothing has changed. */

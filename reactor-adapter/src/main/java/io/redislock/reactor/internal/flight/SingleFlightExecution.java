@@ -12,6 +12,7 @@ import io.redislock.reactor.internal.work.BlockingWorkThreadMarker;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.ExpectedLockDeletionMarker;
 import io.redislock.reactor.internal.work.GuardedWork;
+import io.redislock.reactor.internal.work.RequestWork;
 import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -111,7 +112,8 @@ final class SingleFlightExecution<T> {
                 // thread, so that the engine keeps the flight's tasks off it, where they would never run.
                 subscriptions.add(Subscriptions.untilDisposed(
                         lockRunner.withLock(options, this::loadUnderLock).singleOptional(),
-                        value -> finishAllCallers(caller -> Mono.justOrEmpty(value)), onError, context));
+                        value -> finishAllCallers(caller -> Mono.justOrEmpty(value)), onError,
+                        RequestWork.removeFrom(context)));
             }
         } catch (Throwable fatal) {
             // Reactor throws fatal errors instead of signalling them. The flight would never end, and later callers

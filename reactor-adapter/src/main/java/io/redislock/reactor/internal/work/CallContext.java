@@ -14,6 +14,8 @@ import reactor.util.context.ContextView;
  * <ul>
  * <li>{@link WorkScope} is set by {@code withLock} for its work. Nested calls, {@code RedisLock.current} and
  *     transactions read it.
+ * <li>{@link RequestWork} is set by the starter for each WebFlux request.
+ * <li>{@code SingleResult} is set by the starter for a suspending {@code @Locked} function.
  * <li>{@link WorkTracker} is set by the starter for a transaction or a suspending {@code @Locked} function.
  * <li>{@code UsingWhenLocksToRelease} is set by {@code RedisLock.usingWhen} for its acquisition. It records each
  *     acquired lock, so that one that an operator such as {@code filter} discards is released too.
@@ -55,6 +57,8 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
         boolean awaitedByRunningWork) {
 
     private static final CallContext EMPTY = new CallContext(null, null, false, null, false, false);
+
+    private enum SingleResult { KEY }
 
     /** Lets the acquisition of one key report to its multi-key call, or abort it. Each key has its own instance. */
     public interface MultiKeyCallbacks {
@@ -117,6 +121,15 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
                 call.awaitedByRunningWork).storeIn(caller);
     }
 
+    /** Says that the work of the next {@code withLockMany} emits one value at most, and so is no stream. */
+    public static Context withSingleResult(Context caller) {
+        return caller.put(SingleResult.KEY, true);
+    }
+
+    static boolean hasSingleResult(ContextView caller) {
+        return caller.hasKey(SingleResult.KEY);
+    }
+
     public static Context withUsingWhenOwnership(Context acquiring) {
         CallContext call = of(acquiring);
         return new CallContext(call.inheritedScope, call.acquiringScope, true, call.multiKeyCallbacks,
@@ -161,7 +174,7 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
     static Context withWorkScope(Context caller, WorkScope scope) {
         Context unowned = withoutUsingWhenOwnership(caller);
         CallContext call = of(unowned);
-        Context work = unowned.put(WorkScope.class, scope);
+        Context work = unowned.put(WorkScope.class, scope).delete(SingleResult.KEY);
         // The work must not inherit awaitedByRunningWork, or a background task that outlives it could still acquire
         // locks during the drain. The work's own calls are admitted anyway.
         return call.awaitedByRunningWork

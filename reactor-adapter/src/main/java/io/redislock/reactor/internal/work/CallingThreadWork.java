@@ -92,7 +92,7 @@ public final class CallingThreadWork<T extends @Nullable Object> {
             steps.end(succeeded);
         }
         releasedOrLost.acquireUninterruptibly();
-        Throwable thrown = steps.chooseFailure(failure, lockFailure);
+        Throwable thrown = steps.conclude(failure, lockFailure);
         if (thrown != null) {
             throw CallingThreadWork.<RuntimeException>rethrow(thrown);
         }

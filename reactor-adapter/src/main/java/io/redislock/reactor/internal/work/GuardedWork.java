@@ -29,16 +29,14 @@ public final class GuardedWork {
     public static <T> Flux<T> many(Mono<RedisLock> acquisition, LockOptions options,
             Function<? super RedisLock, ? extends Publisher<? extends T>> work) {
         Objects.requireNonNull(work, "work");
-        return new GuardedWorkOperator<RedisLock, T>(acquisition, SingleLockGuard::new, options.isFinishOnCancel(),
-                work).toFlux();
+        return new GuardedWorkOperator<RedisLock, T>(acquisition, SingleLockGuard::new, options, work).toFlux();
     }
 
     /** See {@link GuardedWorkOperator#toMono}. */
     public static <T> Mono<T> one(Mono<RedisLock> acquisition, LockOptions options,
             Function<? super RedisLock, ? extends Mono<? extends T>> work) {
         Objects.requireNonNull(work, "work");
-        return new GuardedWorkOperator<RedisLock, T>(acquisition, SingleLockGuard::new, options.isFinishOnCancel(),
-                work).toMono();
+        return new GuardedWorkOperator<RedisLock, T>(acquisition, SingleLockGuard::new, options, work).toMono();
     }
 
     /** As {@link #one}, for a function that blocks. */

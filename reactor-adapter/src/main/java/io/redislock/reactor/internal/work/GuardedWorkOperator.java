@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.work;
 
+import io.redislock.LockOptions;
 import java.util.function.Function;
 import org.reactivestreams.Publisher;
 import reactor.core.CoreSubscriber;
@@ -11,10 +12,10 @@ import reactor.core.publisher.Operators;
  * Acquires a lock, runs work under it and releases it, with one {@link WorkSubscriber} for each subscription.
  *
  * @param acquisition must not drop an acquired lock even after a cancel, or the lock would not be released
- * @param finishOnCancel {@link LockProtectingWork#shouldFinishOnCancel} can also turn this on
+ * @param options say what a cancel does to the work, as {@link LockProtectingWork#shouldFinishOnCancel} can too
  */
 public record GuardedWorkOperator<L, T>(Mono<L> acquisition, Function<L, LockProtectingWork> guardFactory,
-        boolean finishOnCancel, Function<? super L, ? extends Publisher<? extends T>> work) {
+        LockOptions options, Function<? super L, ? extends Publisher<? extends T>> work) {
 
     /** Emits the work's values as they come, but normally completes or fails only after the release. */
     public Flux<T> toFlux() {
@@ -22,7 +23,7 @@ public record GuardedWorkOperator<L, T>(Mono<L> acquisition, Function<L, LockPro
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
                 // The error for a loss can arrive on another thread while a value is being emitted.
-                new WorkSubscriber<L, T>(Operators.serialize(actual), work, false, finishOnCancel)
+                new WorkSubscriber<L, T>(Operators.serialize(actual), work, false, options)
                         .start(acquisition, guardFactory);
             }
         }.applyAssemblyHooks();
@@ -33,7 +34,7 @@ public record GuardedWorkOperator<L, T>(Mono<L> acquisition, Function<L, LockPro
         return new AssemblyHookApplyingMono<T>() {
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
-                new WorkSubscriber<L, T>(actual, work, true, finishOnCancel).start(acquisition, guardFactory);
+                new WorkSubscriber<L, T>(actual, work, true, options).start(acquisition, guardFactory);
             }
         }.applyAssemblyHooks();
     }

@@ -39,6 +39,11 @@ public interface LockProtectingWork {
         return false;
     }
 
+    /** The same as {@link #shouldFinishOnCancel}, for {@code stopOnCancel}. */
+    default boolean shouldStopOnCancel() {
+        return false;
+    }
+
     default LockLostException createLossError(LockLoss loss) {
         return new LockLostException(key(), loss, isRevoked());
     }

@@ -16,9 +16,9 @@ import reactor.util.context.Context;
  *
  * <ol>
  * <li>{@link #begin} opens the {@link WorkScope}. From then on, {@link #end} must follow, whatever happens.
- * <li>{@link #markInUseAndWatch} and {@link #requireHeld} precede the work.
+ * <li>{@link #joinRequest}, {@link #markInUseAndWatch} and {@link #requireHeld} precede the work.
  * <li>{@link #end} follows it. The lock is released as soon as the scope is empty.
- * <li>{@link #chooseFailure} decides what the caller gets.
+ * <li>{@link #conclude} decides what the caller gets.
  * </ol>
  *
  * <p>An instance is created only at the grant, because the default limit on pending calls depends on their size.
@@ -31,6 +31,7 @@ public final class WorkProtocol {
     // These two fields need not be volatile, because they matter only to the thread that wrote them.
     private @Nullable Thread endedOn;
     private @Nullable WorkEnd success;
+    private volatile @Nullable Disposable inRequest;
 
     public WorkProtocol(WorkScope scope, LockProtectingWork lock, Context caller) {
         this.scope = scope;
@@ -50,6 +51,21 @@ public final class WorkProtocol {
      */
     public void begin(Consumer<@Nullable Throwable> onReleased) {
         scope.begin(lock, () -> release(onReleased));
+    }
+
+    /**
+     * Tells the caller's {@link RequestWork}, if there is one, that the work begins. If the result is not {@code null},
+     * the work must wait for it, and then check for a cancel.
+     *
+     * @param awaited whether a client's disconnect waits for this work
+     */
+    public @Nullable Mono<Boolean> joinRequest(boolean awaited) {
+        RequestWork request = RequestWork.of(caller);
+        if (request == null) {
+            return null;
+        }
+        inRequest = request.track(lock.key(), scope.expiryOptionOfLastLock(), scope.time(), awaited, scope);
+        return request.cancelInTransit();
     }
 
     /**
@@ -105,9 +121,13 @@ public final class WorkProtocol {
 
     /**
      * A failure of the lock replaces the work's result, but not the work's own failure. Returns {@code null} if the
-     * caller gets the result.
+     * caller gets the result. Check for a cancel afterwards, because one that has waited for the work may arrive here.
      */
-    public @Nullable Throwable chooseFailure(@Nullable Throwable ofWork, @Nullable Throwable ofLock) {
+    public @Nullable Throwable conclude(@Nullable Throwable ofWork, @Nullable Throwable ofLock) {
+        Disposable tracked = inRequest;
+        if (tracked != null) {
+            tracked.dispose();
+        }
         Throwable failure = ofWork == null ? ofLock : ofWork;
         if (failure != null) {
             WorkErrorMarker.markAsFromWork(failure);

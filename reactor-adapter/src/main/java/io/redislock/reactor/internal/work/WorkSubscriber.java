@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.work;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.LockOptions;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.util.Objects;
@@ -40,6 +41,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
     private final CoreSubscriber<? super T> actual;
     private final Function<? super L, ? extends Publisher<? extends T>> work;
     private final boolean singleValued;
+    private final boolean stopOnCancel;
     private final WorkScope scope;
 
     @GuardedBy("this")
@@ -72,11 +74,12 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
      *     The caller gets that value only after the release.
      */
     WorkSubscriber(CoreSubscriber<? super T> actual, Function<? super L, ? extends Publisher<? extends T>> work,
-            boolean singleValued, boolean finishOnCancel) {
+            boolean singleValued, LockOptions options) {
         this.actual = new ThreadLocalRestoringSubscriber<>(actual);
         this.work = work;
         this.singleValued = singleValued;
-        this.finishOnCancel = finishOnCancel;
+        this.finishOnCancel = options.isFinishOnCancel();
+        this.stopOnCancel = options.isStopOnCancel();
         this.scope = new WorkScope(actual.currentContext());
         scope.setSubscriber(actual);
     }
@@ -105,9 +108,21 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
             return;
         }
         runCountedAsRunningWork(() -> {
-            steps.markInUseAndWatch(this::abortWorkAndSignalLoss);
-            Flux.<T>defer(() -> createWorkPublisher(acquired)).contextWrite(scope::contextForWork).subscribe(this);
+            Mono<?> cancelInTransit = steps.joinRequest(!stopOnCancel && !guard.shouldStopOnCancel()
+                    && (singleValued || CallContext.hasSingleResult(currentContext())));
+            if (cancelInTransit == null) {
+                subscribeToWork(acquired);
+            } else {
+                cancelInTransit.subscribe(arrived -> runCountedAsRunningWork(() -> subscribeToWork(acquired)));
+            }
         });
+    }
+
+    private void subscribeToWork(L acquired) {
+        if (!outcomeSettled) {
+            requireProtocol().markInUseAndWatch(this::abortWorkAndSignalLoss);
+            Flux.<T>defer(() -> createWorkPublisher(acquired)).contextWrite(scope::contextForWork).subscribe(this);
+        }
     }
 
     private WorkProtocol requireProtocol() {
@@ -266,6 +281,8 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
 
     /** @param lockFailure an error from acquiring, losing or releasing the lock */
     private void signalOutcomeOnce(@Nullable Throwable lockFailure) {
+        WorkProtocol steps = protocol;
+        Throwable failure = steps == null ? lockFailure : steps.conclude(error, lockFailure);
         synchronized (this) {
             if (signalled) {
                 return;
@@ -273,14 +290,12 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
             signalled = true;
             scope.setSubscriber(null);
         }
-        WorkProtocol steps = protocol;
-        Throwable failure = steps == null ? lockFailure : steps.chooseFailure(error, lockFailure);
         if (cancelled || failure != null) {
             Operators.onDiscard(value, currentContext());
         }
         if (cancelled) {
-            if (finishOnCancel && steps != null && error != null) {
-                logFailureAfterCancel(steps.lock().key(), error);
+            if (finishOnCancel && error != null) {
+                logFailureAfterCancel(requireProtocol().lock().key(), error);
             }
         } else if (failure != null) {
             actual.onError(failure);

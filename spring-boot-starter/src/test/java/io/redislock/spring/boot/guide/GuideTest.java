@@ -72,36 +72,6 @@ class GuideTest {
     }
 
     @Test
-    void setupProtectsAPaymentThatLacksFinishOnCancel() throws Exception {
-        AutoCloseable client = first.postAndLeave("/forgetful/4/payment");
-        Sinks.One<String> charge = WORK.awaitNextRun();
-        client.close();
-
-        assertThat(second.post("/forgetful/4/payment")).succeedsWithin(PATIENCE)
-                .returns(409, HttpResponse::statusCode);
-
-        charge.tryEmitValue("receipt");
-        Await.until("the release", () -> !template().hasKey("shop:order:4").block(PATIENCE));
-        assertOk(second.post("/forgetful/4/payment"), "receipt");
-    }
-
-    @Test
-    void withoutFinishMethodsOnCancelThatPaymentIsChargedTwice() throws Exception {
-        try (ShopInstance unprotected =
-                new ShopInstance(redis, DATABASE, WORK, "redislock.finish-methods-on-cancel=false")) {
-            AutoCloseable client = unprotected.postAndLeave("/forgetful/5/payment");
-            WORK.awaitNextRun();
-            client.close();
-            Await.until("the release", () -> !template().hasKey("shop:order:5").block(PATIENCE));
-
-            CompletableFuture<HttpResponse<String>> retry = unprotected.post("/forgetful/5/payment");
-            WORK.awaitNextRun().tryEmitValue("second receipt");
-
-            assertOk(retry, "second receipt");
-        }
-    }
-
-    @Test
     void failedPaymentCanBeRepeatedAtOnce() {
         CompletableFuture<HttpResponse<String>> failing = first.post("/orders/2/payment");
         fail(WORK.awaitNextRun());

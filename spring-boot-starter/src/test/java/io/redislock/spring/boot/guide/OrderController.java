@@ -22,7 +22,7 @@ class OrderController {
     }
 
     @PostMapping("/orders/{id}/payment")
-    @Locked(value = "'order:' + #id", waitAtMost = "0s", finishOnCancel = true)
+    @Locked(value = "'order:' + #id", waitAtMost = "0s")
     public Mono<String> pay(@PathVariable String id) {
         return payments.findReceipt(id)
                 .switchIfEmpty(Mono.defer(() -> payments.chargeAndSaveReceipt(id)));

@@ -32,6 +32,7 @@ import org.springframework.core.io.ByteArrayResource;
 import org.springframework.data.redis.cache.RedisCacheManager;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
 import org.springframework.http.client.ReactorResourceFactory;
+import org.springframework.http.server.reactive.ServerHttpRequestDecorator;
 import org.springframework.r2dbc.connection.R2dbcTransactionManager;
 import org.springframework.r2dbc.core.DatabaseClient;
 import org.springframework.scheduling.TaskScheduler;
@@ -42,6 +43,7 @@ import org.springframework.web.reactive.function.server.RouterFunctions;
 import org.springframework.web.reactive.function.server.ServerResponse;
 import org.springframework.web.server.WebFilter;
 import reactor.core.scheduler.Schedulers;
+import reactor.netty.http.server.HttpServerRequest;
 
 /** One instance of the guide's service, with the guide's configuration. The test triggers its jobs. */
 final class ShopInstance implements LockListener, AutoCloseable {
@@ -53,11 +55,15 @@ final class ShopInstance implements LockListener, AutoCloseable {
     private final Set<String> awaited = ConcurrentHashMap.newKeySet();
     private final ConfigurableApplicationContext context;
 
-    ShopInstance(RedisServer redis, ConnectionFactory database, ControlledWork work, String... overrides) {
+    ShopInstance(RedisServer redis, ConnectionFactory database, ControlledWork work) {
         YamlPropertiesFactoryBean yaml = new YamlPropertiesFactoryBean();
         yaml.setResources(documentedYaml("shop:"), documentedYaml("single-flight-caches: products"));
-        WebFilter counting = (exchange, chain) -> chain.filter(exchange).doOnCancel(disconnects::incrementAndGet);
-        context = new SpringApplicationBuilder(Shop.class).properties(yaml.getObject()).properties(overrides)
+        WebFilter counting = (exchange, chain) -> {
+            ServerHttpRequestDecorator.<HttpServerRequest>getNativeRequest(exchange.getRequest())
+                    .withConnection(connection -> connection.onDispose(disconnects::incrementAndGet));
+            return chain.filter(exchange);
+        };
+        context = new SpringApplicationBuilder(Shop.class).properties(yaml.getObject())
                 .initializers((GenericApplicationContext beans) -> {
                     beans.registerBean(ControlledWork.class, () -> work);
                     beans.registerBean(ConnectionFactory.class, () -> database);
@@ -90,7 +96,7 @@ final class ShopInstance implements LockListener, AutoCloseable {
                 HttpResponse.BodyHandlers.ofString());
     }
 
-    /** Sends a request. Closing the result disconnects, and waits until the server has cancelled the request. */
+    /** Sends a request. Closing the result disconnects, and waits until the server has noticed that. */
     AutoCloseable postAndLeave(String path) throws IOException {
         Socket socket = new Socket("127.0.0.1", port());
         socket.getOutputStream().write(("POST " + path + " HTTP/1.1\r\nHost: shop\r\nContent-Length: 0\r\n\r\n")
@@ -98,7 +104,7 @@ final class ShopInstance implements LockListener, AutoCloseable {
         return () -> {
             int before = disconnects.get();
             socket.close();
-            Await.until("the request is cancelled", () -> disconnects.get() > before);
+            Await.until("the connection is closed", () -> disconnects.get() > before);
         };
     }
 
@@ -149,8 +155,7 @@ final class ShopInstance implements LockListener, AutoCloseable {
     @Configuration(proxyBeanMethods = false)
     @EnableAutoConfiguration
     @EnableTransactionManagement
-    @Import({OrderController.class, Products.class, ReportCache.class, Jobs.class, Bookings.class,
-        ForgetfulController.class})
+    @Import({OrderController.class, Products.class, ReportCache.class, Jobs.class, Bookings.class})
     static class Shop {
 
         @Bean

@@ -1,66 +1,73 @@
 package io.redislock.spring.boot.recipes;
 
 import static io.redislock.RedisLockException.busy;
-import static io.redislock.RedisLockException.unavailable;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import io.redislock.RedisLockException;
 import io.redislock.spring.boot.support.WebFluxApplication;
 import io.redislock.test.InMemoryLocks;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.context.ConfigurableApplicationContext;
-import org.springframework.http.HttpStatus;
-import org.springframework.http.ProblemDetail;
 import org.springframework.http.client.HttpComponentsClientHttpRequestFactory;
-import org.springframework.web.bind.annotation.ExceptionHandler;
 import org.springframework.web.bind.annotation.PostMapping;
 import org.springframework.web.bind.annotation.RestController;
-import org.springframework.web.bind.annotation.RestControllerAdvice;
 import org.springframework.web.client.RestClient;
 import reactor.core.publisher.Mono;
 
 /** Apache HttpClient 5, which a {@code RestClient} picks from the class path, repeats a POST that gets a 503. */
 @Tag("slow")
+@Tag("versions")
 class RetryingClientTest {
 
-    private final AtomicInteger charges = new AtomicInteger();
+    private static final Checkout CHECKOUT = new Checkout();
+    private static ConfigurableApplicationContext shop;
 
-    @Test
-    void withoutTheAdviceTheCardIsChargedTwice() {
-        try (ConfigurableApplicationContext shop = start(false)) {
-            assertThat(post(shop, "/checkout")).isEqualTo(503);
-        }
+    @BeforeAll
+    static void start() {
+        shop = WebFluxApplication.start(beans -> beans.registerBean(Checkout.class, () -> CHECKOUT),
+                "server.shutdown=immediate");
+    }
 
-        assertThat(charges).hasValue(2);
+    @AfterAll
+    static void end() {
+        shop.close();
+    }
+
+    @BeforeEach
+    void forgetCharges() {
+        CHECKOUT.charges.set(0);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"nested", "second", "handle"})
+    void unavailableLockAfterTheChargeIsNotRepeated(String path) {
+        assertThat(post("/" + path)).startsWith("500 without Retry-After").contains("\"workBegun\":true");
+        assertThat(CHECKOUT.charges).hasValue(1);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"reserve", "cached"})
+    void unavailableLockBeforeAnyWorkMayBeRepeated(String path) {
+        assertThat(post("/" + path)).startsWith("503 with Retry-After").doesNotContain("workBegun");
     }
 
     @Test
-    void withTheAdviceOnlyWorkThatNeverBeganIsRepeated() {
-        try (ConfigurableApplicationContext shop = start(true)) {
-            assertThat(post(shop, "/checkout")).isEqualTo(500);
-            assertThat(post(shop, "/reserve")).isEqualTo(503);
-        }
-
-        assertThat(charges).hasValue(1);
+    void busyLockAfterAnEarlierLockSaysThatWorkHasBegun() {
+        assertThat(post("/busy")).startsWith("409 with Retry-After").contains("\"workBegun\":true");
     }
 
-    private ConfigurableApplicationContext start(boolean advised) {
-        return WebFluxApplication.start(beans -> {
-            beans.registerBean(Checkout.class, () -> new Checkout(charges));
-            if (advised) {
-                beans.registerBean(Advice.class, Advice::new);
-            }
-        }, "server.shutdown=immediate");
-    }
-
-    private static int post(ConfigurableApplicationContext shop, String path) {
+    private static String post(String path) {
         return RestClient.builder().requestFactory(new HttpComponentsClientHttpRequestFactory()).build().post()
                 .uri("http://127.0.0.1:" + shop.getEnvironment().getProperty("local.server.port") + path)
-                .exchange((request, response) -> response.getStatusCode().value());
+                .exchange((request, response) -> response.getStatusCode().value()
+                        + (response.getHeaders().getFirst("Retry-After") == null ? " without" : " with")
+                        + " Retry-After: " + response.bodyTo(String.class));
     }
 
     @RestController
@@ -68,38 +75,43 @@ class RetryingClientTest {
 
         private final InMemoryLocks orders = new InMemoryLocks();
         private final InMemoryLocks stock = new InMemoryLocks();
-        private final AtomicInteger charges;
+        private final AtomicInteger charges = new AtomicInteger();
+        private final Mono<Integer> charge = Mono.fromSupplier(charges::incrementAndGet);
 
-        Checkout(AtomicInteger charges) {
-            this.charges = charges;
+        Checkout() {
             stock.makeUnavailable();
+            orders.makeBusy("busy");
         }
 
-        @PostMapping("/checkout")
-        Mono<String> checkout() {
-            return orders.withLock("order", lock -> Mono.fromRunnable(charges::incrementAndGet).then(reserve()));
+        @PostMapping("/nested")
+        Mono<String> nested() {
+            return orders.withLock("order", lock -> charge.then(reserve()));
+        }
+
+        @PostMapping("/second")
+        Mono<String> second() {
+            return orders.withLock("order", lock -> charge).then(reserve());
+        }
+
+        @PostMapping("/handle")
+        Mono<String> handle() {
+            return orders.acquire("order").flatMap(lock -> charge.then(lock.release())).then(reserve());
+        }
+
+        @PostMapping("/cached")
+        Mono<String> cached() {
+            return orders.singleFlight("price", Mono.empty(), lock -> Mono.just(1)).then(reserve());
+        }
+
+        @PostMapping("/busy")
+        Mono<String> busy() {
+            return orders.withLock("order", lock -> charge)
+                    .then(orders.withLock("busy", orders.defaults().noWait(), lock -> Mono.just("credited")));
         }
 
         @PostMapping("/reserve")
         Mono<String> reserve() {
             return stock.withLock("stock", lock -> Mono.just("reserved"));
         }
-    }
-
-    @RestControllerAdvice
-    static class Advice {
-
-        private final Logger log = LoggerFactory.getLogger(Advice.class);
-
-        // snippet: no-retry-after-work
-        @ExceptionHandler
-        Mono<ProblemDetail> forbidRetryAfterWork(RedisLockException failure) {
-            if (busy().or(unavailable()).test(failure)) {
-                return Mono.error(failure);
-            }
-            log.error("A lock failed, and the work may have run", failure);
-            return Mono.just(ProblemDetail.forStatusAndDetail(HttpStatus.INTERNAL_SERVER_ERROR, "It may have run."));
-        }
-        // end
     }
 }

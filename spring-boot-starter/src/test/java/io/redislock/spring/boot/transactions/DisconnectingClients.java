@@ -39,7 +39,8 @@ import reactor.core.scheduler.Schedulers;
 abstract class DisconnectingClients {
 
     private static final int CLIENTS = 4;
-    private static final String REQUEST = "POST %s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
+    /** Not a POST, whose disconnect would wait for the work instead of cancelling it. */
+    private static final String REQUEST = "GET %s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n";
 
     private final List<String> paths;
     private final String prefix = UUID.randomUUID() + ":";

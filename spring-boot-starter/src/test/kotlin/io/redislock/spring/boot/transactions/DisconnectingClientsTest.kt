@@ -16,7 +16,7 @@ import org.springframework.r2dbc.core.DatabaseClient
 import org.springframework.security.access.prepost.PreAuthorize
 import org.springframework.security.config.annotation.method.configuration.EnableReactiveMethodSecurity
 import org.springframework.transaction.annotation.Transactional
-import org.springframework.web.bind.annotation.PostMapping
+import org.springframework.web.bind.annotation.GetMapping
 import org.springframework.web.bind.annotation.RestController
 import reactor.core.publisher.Mono
 import reactor.util.retry.Retry
@@ -34,16 +34,16 @@ internal class DisconnectingClientsTest : DisconnectingClients("/plain", "/retri
 
     @RestController
     class Routes(private val counter: Counter) {
-        @PostMapping("/plain")
+        @GetMapping("/plain")
         fun plain() = counter.increment()
 
-        @PostMapping("/retried")
+        @GetMapping("/retried")
         fun retried(): Mono<Void> = counter
             .incrementSecured()
             .retryWhen(Retry.indefinitely().filter { it is LockNotAcquiredException })
             .contextWrite(NeighborBeans.signedIn())
 
-        @PostMapping("/transfer")
+        @GetMapping("/transfer")
         suspend fun transfer() = counter.transfer()
     }
 

@@ -34,7 +34,8 @@ record LockedOptions(Locked locked, UnaryOperator<String> placeholders, boolean 
         options = locked.name().isEmpty() ? options : options.name(locked.name());
         options = locked.fenced() ? options.fenced() : options;
         options = locked.finishOnCancel() || finishesByProperty ? options.finishOnCancel() : options;
-        options = locked.stopOnCancel() ? options.stopOnCancel() : options;
+        options = locked.stopOnCancel() || dropsPooledBuffers && !options.isFinishOnCancel() ? options.stopOnCancel()
+                : options;
         options = locked.reentrant() ? options.reentrant() : options;
         options = shared(options);
         options = with(options, "expiry", locked.expiry(), LockOptions::expiry);

@@ -1,0 +1,238 @@
+package io.redislock.spring.boot.web
+
+import io.micrometer.core.instrument.MeterRegistry
+import io.redislock.reactor.ReactiveRedisLocks
+import io.redislock.spring.boot.support.FlushedLog
+import io.redislock.spring.boot.support.WebFluxApplication
+import io.redislock.test.InMemoryLocks
+import io.redislock.testsupport.Await
+import java.net.Socket
+import java.net.URI
+import java.net.http.HttpClient
+import java.net.http.HttpRequest
+import java.net.http.HttpResponse
+import java.util.concurrent.CompletableFuture
+import org.assertj.core.api.Assertions.assertThat
+import org.junit.jupiter.api.AfterAll
+import org.junit.jupiter.api.AfterEach
+import org.junit.jupiter.api.BeforeEach
+import org.junit.jupiter.api.Test
+import org.junit.jupiter.api.TestInstance
+import org.junit.jupiter.api.extension.ExtendWith
+import org.junit.jupiter.params.ParameterizedTest
+import org.junit.jupiter.params.provider.CsvSource
+import org.junit.jupiter.params.provider.MethodSource
+import org.junit.jupiter.params.provider.ValueSource
+import org.springframework.boot.test.system.CapturedOutput
+import org.springframework.boot.test.system.OutputCaptureExtension
+import org.springframework.context.annotation.AnnotatedBeanDefinitionReader
+import org.springframework.http.server.reactive.HttpHandlerDecoratorFactory
+import org.springframework.mock.http.server.reactive.MockServerHttpRequest
+import org.springframework.mock.http.server.reactive.MockServerHttpResponse
+import reactor.netty.http.HttpProtocol
+
+/** Clients that leave a WebFlux application, which has set no option, in the middle of a request. */
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@ExtendWith(OutputCaptureExtension::class)
+internal class DisconnectTest {
+    private val shop = WebFluxApplication.start(
+        { AnnotatedBeanDefinitionReader(it).register(AnnotatedWork::class.java, Shop::class.java) },
+        "server.shutdown=immediate",
+        "server.http2.enabled=true",
+    )
+    private val port = shop.environment.getRequiredProperty("local.server.port").toInt()
+    private val locks = shop.getBean(ReactiveRedisLocks::class.java)
+    private val http = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build()
+    private var order = Order()
+    private var loggedBefore = 0
+
+    @BeforeEach
+    fun newOrder(log: CapturedOutput) {
+        order = Order()
+        loggedBefore = FlushedLog.read(log).length
+    }
+
+    @AfterEach
+    fun leavesNoKeyAndLogsNoError(log: CapturedOutput) {
+        order.proceed.complete(Unit)
+        awaitRelease()
+        assertThat(FlushedLog.read(log).drop(loggedBefore)).doesNotContain("ERROR")
+    }
+
+    @AfterAll
+    fun close() = shop.close()
+
+    @ParameterizedTest
+    @CsvSource("pay, UNKNOWN", "void, SUCCESS")
+    fun requestIsObservedUntilItsWorkHasEnded(action: String, outcome: String) {
+        val meters = shop.getBean(MeterRegistry::class.java).apply { clear() }
+        val requests = meters.find("http.server.requests").tags("method", "PUT", "uri", "/$action/{form}/{id}")
+        leave("PUT /$action/annotated")
+        finish()
+
+        Await.until("the request is observed") { requests.timer() != null }
+        assertThat(requests.timer()?.id?.tags?.map { it.value }).contains("200", outcome)
+    }
+
+    fun singleResults() = listOf(
+        "withLock", "withLocks", "withLockCallable", "usingWhen", "withLockAndAwait", "withLocksAndAwait",
+        "annotated", "annotatedKeys", "annotatedSuspending", "otherLocks",
+    )
+
+    @ParameterizedTest
+    @MethodSource("singleResults")
+    fun clientThatGivesUpAndRetriesIsChargedOnce(form: String) {
+        leave("POST /pay/$form")
+        val retry = send("/pay/$form")
+        order.proceed.complete(Unit)
+
+        assertThat(retry).succeedsWithin(Await.PATIENCE).isEqualTo("receipt")
+        assertThat(order.steps).containsExactly("charge", "receipt")
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = ["PUT", "PATCH", "DELETE"])
+    fun nextCallerWaitsForTheInsertOfAClientThatHasLeft(method: String) {
+        leave("$method /book/annotated")
+        val next = send("/book/annotated")
+        Await.until("the next caller waits") { locks.inUse().waiting().isNotEmpty() }
+        order.proceed.complete(Unit)
+
+        assertThat(next).succeedsWithin(Await.PATIENCE).isEqualTo("taken")
+        assertThat(order.steps).containsExactly("insert")
+    }
+
+    @Test
+    fun resetStreamOfHttp2WaitsToo() {
+        val client = reactor.netty.http.client.HttpClient.newConnection().protocol(HttpProtocol.H2C)
+        val call = client.post().uri("http://127.0.0.1:$port/pay/annotated/${order.id}").response().subscribe()
+        await(order.begun)
+        call.dispose()
+        await(order.disconnected)
+        finish()
+
+        assertThat(order.steps).containsExactly("charge", "receipt")
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = ["withLock", "withLockAndAwait", "annotatedSuspending", "finishOnCancel"])
+    fun stepsAfterTheWorkStillRun(form: String) {
+        leave("POST /checkout/$form")
+        finish()
+
+        assertThat(order.steps).containsExactly("charge", "receipt", "statement", "event", "second lock")
+    }
+
+    @Test
+    fun workUnderTheLockOfAFilterFinishes() {
+        leave("POST /pay/filter")
+        finish()
+
+        assertThat(order.steps).containsExactly("charge", "receipt")
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+        strings = [
+            "GET /pay/annotated", "HEAD /pay/withLock", "GET /events/filter", "POST /pay/unlocked",
+            "POST /pay/withLockMany", "POST /pay/withLockAsFlow", "POST /pay/annotatedFlux", "POST /pay/annotatedFlow",
+            "POST /pay/annotatedBuffers", "POST /pay/stop", "POST /pay/stopUsingWhen", "POST /pay/stopAndAwait",
+            "POST /pay/stopAnnotated", "POST /timeout/withLock",
+        ],
+    )
+    fun otherWorkIsCancelledAtOnce(request: String) {
+        leave(request)
+
+        await(order.end)
+        awaitRelease()
+        assertThat(order.steps).containsExactly("charge")
+    }
+
+    @Test
+    fun waitingCallIsCancelledAtOnce() {
+        val holder = checkNotNull(locks.acquire(order.id).block())
+        open("POST /pay/annotated").use { Await.until("the call waits") { locks.inUse().waiting().isNotEmpty() } }
+
+        assertThat(order.end).succeedsWithin(Await.PATIENCE).isEqualTo("cancel")
+        holder.release().block()
+        assertThat(order.steps).isEmpty()
+    }
+
+    @Test
+    fun otherServersCancelAtOnce() {
+        val inMemory = InMemoryLocks()
+        val handler = shop.getBean(HttpHandlerDecoratorFactory::class.java)
+            .apply { _, _ -> inMemory.withLock("key") { order.pay() }.then() }
+
+        handler.handle(MockServerHttpRequest.post("/").build(), MockServerHttpResponse()).subscribe().dispose()
+
+        assertThat(order.steps).containsExactly("charge")
+        assertThat(inMemory.holds()).isEmpty()
+    }
+
+    @ParameterizedTest
+    @CsvSource(
+        "POST /replace/annotated, Content-Length: 4, a_b_",
+        "POST /replace/annotated, Content-Length: 9, a_b_",
+        "POST /replace/annotated, Transfer-Encoding: chunked, 2\\r_a_\\r_",
+        "POST /replace/finishOnCancel, Content-Length: 4, a_b_",
+        "GET /replace/finishOnCancel, Content-Length: 4, a_b_",
+    )
+    fun bodyThatWasCutOffIsAnError(request: String, header: String, body: String) {
+        leave(request, header, body.replace("\\r", "\r").replace('_', '\n'))
+        finish()
+
+        assertThat(order.steps).startsWith("failed")
+    }
+
+    @Test
+    fun bodyThatIsDroppedWithTheResponseIsAnError() {
+        assertThat(send("/late/any", "a\nb\n")).succeedsWithin(Await.PATIENCE).isEqualTo("too slow")
+        await(order.end)
+        finish()
+
+        assertThat(order.steps).doesNotContain("0 rows").hasSize(1)
+    }
+
+    @Test
+    fun bodyThatWasNeverSentIsStillEmpty() {
+        leave("POST /replace/annotated")
+        finish()
+
+        assertThat(order.steps).containsExactly("0 rows")
+    }
+
+    @Test
+    fun requestWithoutLocksLooksAsItDoesWithoutTheStarter() {
+        assertThat(send("/describe/unlocked", "text")).succeedsWithin(Await.PATIENCE)
+            .isEqualTo("text ann POST 127.0.0.1")
+    }
+
+    private fun open(request: String, header: String = "Content-Length: 0", body: String = "") =
+        Socket("127.0.0.1", port).apply {
+            getOutputStream().write("$request/${order.id} HTTP/1.1\r\nHost: shop\r\n$header\r\n\r\n$body".toByteArray())
+        }
+
+    private fun leave(request: String, header: String = "Content-Length: 0", body: String = "") {
+        open(request, header, body).use { await(order.begun) }
+        await(order.disconnected)
+    }
+
+    private fun send(path: String, body: String = ""): CompletableFuture<String> = http.sendAsync(
+        HttpRequest.newBuilder(URI("http://127.0.0.1:$port$path/${order.id}"))
+            .POST(HttpRequest.BodyPublishers.ofString(body)).build(),
+        HttpResponse.BodyHandlers.ofString(),
+    ).thenApply { it.body() }
+
+    private fun finish() {
+        order.proceed.complete(Unit)
+        await(order.end)
+        awaitRelease()
+    }
+
+    private fun awaitRelease() = Await.until("the key is free") { locks.query(order.id).block() == null }
+
+    private fun await(event: CompletableFuture<*>) {
+        assertThat(event).succeedsWithin(Await.PATIENCE)
+    }
+}

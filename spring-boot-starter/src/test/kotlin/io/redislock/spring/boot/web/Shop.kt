@@ -1,0 +1,163 @@
+package io.redislock.spring.boot.web
+
+import io.r2dbc.spi.ConnectionFactories
+import io.redislock.reactor.ReactiveRedisLocks
+import io.redislock.reactor.RedisLock
+import io.redislock.reactor.withLockAndAwait
+import io.redislock.reactor.withLockAsFlow
+import io.redislock.reactor.withLocksAndAwait
+import io.redislock.spring.boot.Locked
+import io.redislock.test.InMemoryLocks
+import java.time.Duration
+import kotlinx.coroutines.flow.Flow
+import kotlinx.coroutines.reactive.asFlow
+import kotlinx.coroutines.reactor.asFlux
+import kotlinx.coroutines.reactor.awaitSingle
+import kotlinx.coroutines.reactor.mono
+import org.springframework.core.io.buffer.DataBuffer
+import org.springframework.http.ResponseEntity
+import org.springframework.http.server.reactive.AbstractServerHttpRequest
+import org.springframework.http.server.reactive.ServerHttpRequest
+import org.springframework.http.server.reactive.ServerHttpRequestDecorator
+import org.springframework.r2dbc.connection.R2dbcTransactionManager
+import org.springframework.r2dbc.core.DatabaseClient
+import org.springframework.transaction.reactive.TransactionalOperator
+import org.springframework.web.bind.annotation.ExceptionHandler
+import org.springframework.web.bind.annotation.PathVariable
+import org.springframework.web.bind.annotation.RequestBody
+import org.springframework.web.bind.annotation.RequestMapping
+import org.springframework.web.bind.annotation.RestController
+import org.springframework.web.server.ServerWebExchange
+import org.springframework.web.server.WebFilter
+import org.springframework.web.server.WebFilterChain
+import reactor.core.publisher.Flux
+import reactor.core.publisher.Mono
+import reactor.netty.http.server.HttpServerRequest
+
+/** Locked methods that run the work which they are given. */
+internal open class AnnotatedWork {
+    @Locked("#id")
+    open fun single(id: String, work: Mono<String>): Mono<String> = work
+
+    @Locked(keys = ["#id", "#id + ':other'"])
+    open fun keys(id: String, work: Mono<String>): Mono<String> = work
+
+    @Locked("#id")
+    open suspend fun suspending(id: String, work: Mono<String>): String = work.awaitSingle()
+
+    @Locked("#id")
+    open fun flux(id: String, work: Mono<String>): Flux<String> = work.flux()
+
+    @Locked("#id")
+    open fun flow(id: String, work: Mono<String>): Flow<String> = work.asFlow()
+
+    @Locked("#id", stopOnCancel = true)
+    open fun stopping(id: String, work: Mono<String>): Mono<String> = work
+
+    @Locked("#id")
+    open fun buffers(id: String, work: Mono<String>): Mono<List<DataBuffer>> = work.map { emptyList() }
+}
+
+/** Each path is `/{action}/{form}/{id}`. */
+@RestController
+internal class Shop(private val locks: ReactiveRedisLocks, private val methods: AnnotatedWork) : WebFilter {
+    private val otherLocks = InMemoryLocks()
+    private val stopping = locks.defaults().stopOnCancel()
+    private val database = ConnectionFactories.get("r2dbc:h2:mem:///shop")
+
+    private fun locked(form: String, id: String, work: Mono<String>): Mono<String> = when (form) {
+        "withLock" -> locks.withLock(id) { work }
+        "withLocks" -> locks.withLocks(listOf(id, "$id:other")) { work }
+        "withLockCallable" -> locks.withLockCallable(id) { checkNotNull(work.block()) }
+        "usingWhen" -> RedisLock.usingWhen(locks.acquireOrFail(id)) { work }
+        "withLockAndAwait" -> mono { locks.withLockAndAwait(id) { work.awaitSingle() } }
+        "withLocksAndAwait" -> mono { locks.withLocksAndAwait(listOf(id, "$id:other")) { work.awaitSingle() } }
+        "annotated" -> methods.single(id, work)
+        "annotatedKeys" -> methods.keys(id, work)
+        "annotatedSuspending" -> mono { methods.suspending(id, work) }
+        "otherLocks" -> otherLocks.withLock(id) { work }
+        "finishOnCancel" -> locks.withLock(id, locks.defaults().finishOnCancel()) { work }
+        "withLockMany" -> locks.withLockMany(id) { work }.last()
+        "withLockAsFlow" -> locks.withLockAsFlow(id) { work.asFlow() }.asFlux().last()
+        "annotatedFlux" -> methods.flux(id, work).last()
+        "annotatedFlow" -> methods.flow(id, work).asFlux().last()
+        "annotatedBuffers" -> methods.buffers(id, work).thenReturn("read")
+        "stop" -> locks.withLock(id, stopping) { work }
+        "stopUsingWhen" -> RedisLock.usingWhen(locks.acquireOrFail(id, stopping)) { work }
+        "stopAndAwait" -> mono { locks.withLockAndAwait(id, stopping) { work.awaitSingle() } }
+        "stopAnnotated" -> methods.stopping(id, work)
+        "unlocked", "filter" -> work
+        else -> error(form)
+    }
+
+    @RequestMapping("/pay/{form}/{id}")
+    fun pay(@PathVariable("form") form: String, @PathVariable("id") id: String) = locked(form, id, Order.of(id).pay())
+
+    @RequestMapping("/void/{form}/{id}")
+    fun payWithoutAnswer(@PathVariable("form") form: String, @PathVariable("id") id: String) = pay(form, id).then()
+
+    @RequestMapping("/book/{form}/{id}")
+    fun book(@PathVariable("form") form: String, @PathVariable("id") id: String) = locked(form, id, Order.of(id).book())
+
+    @RequestMapping("/checkout/{form}/{id}")
+    fun checkout(@PathVariable("form") form: String, @PathVariable("id") id: String): Mono<String> {
+        val order = Order.of(id)
+        val lastStatement = DatabaseClient.create(database).sql("select 1").then().then(order.step("statement"))
+        return TransactionalOperator.create(R2dbcTransactionManager(database))
+            .transactional(locked(form, id, order.pay()).then(lastStatement))
+            .then(Mono.delay(Duration.ofMillis(1)))
+            .then(order.step("event"))
+            .then(locked(form, "$id:second", order.step("second lock")))
+    }
+
+    @RequestMapping("/timeout/{form}/{id}")
+    fun timeout(@PathVariable("form") form: String, @PathVariable("id") id: String): Mono<String> =
+        pay(form, id).timeout(Mono.fromFuture(Order.of(id).disconnected), Mono.just("too slow"))
+
+    @RequestMapping("/events/{form}/{id}", produces = ["text/event-stream"])
+    fun events(@PathVariable("id") id: String): Flux<String> = Flux.just("hello").concatWith(Order.of(id).pay())
+
+    @RequestMapping("/replace/{form}/{id}")
+    fun replace(
+        @PathVariable("form") form: String,
+        @PathVariable("id") id: String,
+        @RequestBody(required = false) body: Flux<String>,
+    ): Mono<String> {
+        val order = Order.of(id)
+        val work = order.pause().then(body.count()).flatMap { order.step("$it rows") }
+        return locked(form, id, work.doOnError { order.steps.add("failed") })
+    }
+
+    @RequestMapping("/late/{form}/{id}")
+    fun answerBeforeReading(@PathVariable("id") id: String, @RequestBody(required = false) body: Flux<String>) =
+        replace("finishOnCancel", id, body).timeout(Mono.fromFuture(Order.of(id).begun), Mono.just("too slow"))
+
+    @RequestMapping("/describe/{form}/{id}")
+    fun describe(request: ServerHttpRequest, exchange: ServerWebExchange, @RequestBody body: String): String {
+        exchange.attributes["user"] = "ann"
+        val native = (request as AbstractServerHttpRequest).getNativeRequest<HttpServerRequest>()
+        return "$body ${request.attributes["user"]} ${native.method()} ${request.remoteAddress?.address?.hostAddress}"
+    }
+
+    /** Like many applications, this one logs every error. */
+    @ExceptionHandler
+    fun onError(failure: Exception, request: ServerHttpRequest): ResponseEntity<String> {
+        orderOf(request).steps.add("handled ${failure.javaClass.simpleName}")
+        return ResponseEntity.internalServerError().body("sorry")
+    }
+
+    override fun filter(exchange: ServerWebExchange, chain: WebFilterChain): Mono<Void> {
+        val order = orderOf(exchange.request)
+        ServerHttpRequestDecorator.getNativeRequest<HttpServerRequest>(exchange.request).withConnection { connection ->
+            // Netty queues its own handling of the close just after it has called this listener.
+            val loop = connection.channel().eventLoop()
+            connection.onDispose { loop.execute { loop.execute { order.disconnected.complete(Unit) } } }
+        }
+        val rest = chain.filter(exchange)
+        return (if ("/filter/" in exchange.request.path.value()) locks.withLock(order.id) { rest } else rest)
+            .doOnSubscribe { order.arrived.complete(Unit) }
+            .doFinally { order.end.complete(it.toString()) }
+    }
+
+    private fun orderOf(request: ServerHttpRequest) = Order.of(request.path.value().substringAfterLast('/'))
+}
