@@ -74,6 +74,7 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
     WaitCommandConnection(StatefulRedisConnection<String, String> connection, RequiredReplicas replicas,
             Duration connectTime) {
         this.connection = connection;
+        RedisEndpointConnector.leaveTimeoutsToCommands(connection);
         this.replicas = replicas;
         this.requiredReplicaCount = replicas.count();
         this.replyGracePeriod = MIN_REPLY_GRACE_PERIOD.plus(connectTime);
