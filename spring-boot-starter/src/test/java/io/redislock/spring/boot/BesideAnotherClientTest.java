@@ -4,6 +4,7 @@ import java.lang.reflect.InvocationHandler;
 import java.lang.reflect.Proxy;
 import java.net.InetSocketAddress;
 import java.net.SocketAddress;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.UUID;
@@ -25,6 +26,7 @@ import org.springframework.context.ApplicationContext;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
 import org.springframework.data.redis.connection.RedisStandaloneConfiguration;
 import org.springframework.data.redis.connection.jedis.JedisConnectionFactory;
+import org.springframework.data.redis.connection.lettuce.LettuceClientConfiguration.LettuceClientConfigurationBuilder;
 import org.springframework.data.redis.core.StringRedisTemplate;
 import org.springframework.util.ClassUtils;
 
@@ -52,7 +54,8 @@ class BesideAnotherClientTest {
     void redisson() {
         Class<?> itsStarter = either("org.redisson.spring.starter.RedissonAutoConfigurationV4",
                 "org.redisson.spring.starter.RedissonAutoConfigurationV2");
-        Contexts.on(redis).withConfiguration(AutoConfigurations.of(itsStarter)).run(context -> {
+        Contexts.on(redis).withConfiguration(AutoConfigurations.of(itsStarter))
+                .withPropertyValues("spring.data.redis.lettuce.pool.enabled=true").run(context -> {
             assertThat(context).hasSingleBean(RedisConnectionFactory.class)
                     .hasSingleBean(RedissonConnectionFactory.class);
             assertThat(context.getBean(RedissonClient.class).getLock("old:" + key).tryLock()).isTrue();
@@ -103,6 +106,21 @@ class BesideAnotherClientTest {
                     (proxy, method, arguments) -> method.getName().equals("customize") && used.add(name));
         }
         customized.run(context -> assertThat(used).containsExactlyElementsOf(customizers));
+    }
+
+    /** A pool needs commons-pool2, which an application on Redisson may lack. */
+    @Test
+    void leftoverPropertyOfLettucesPoolMakesNoPool() {
+        List<Object> builders = new ArrayList<>();
+        String customizer = "LettuceClientConfigurationBuilderCustomizer";
+
+        withBean(jedis, either("org.springframework.boot.data.redis.autoconfigure." + customizer,
+                "org.springframework.boot.autoconfigure.data.redis." + customizer),
+                (proxy, method, arguments) -> method.getName().equals("customize") && builders.add(arguments[0]))
+                .withPropertyValues("spring.data.redis.url=" + redis.uri(),
+                        "spring.data.redis.lettuce.pool.enabled=true").run(this::locksAreOnTheRedisOf);
+
+        assertThat(builders).singleElement().isExactlyInstanceOf(LettuceClientConfigurationBuilder.class);
     }
 
     @Test

@@ -51,8 +51,9 @@ public final class OwnLettuce {
 
     private static ConfigurableEnvironment environment(ConfigurableEnvironment application) {
         ConfigurableEnvironment environment = new AbstractEnvironment() { };
-        environment.getPropertySources().addFirst(
-                new MapPropertySource("redislock", Map.of("spring.data.redis.client-type", "lettuce")));
+        // The locks use no pool, and Boot could not make one without commons-pool2.
+        environment.getPropertySources().addFirst(new MapPropertySource("redislock", Map.of(
+                "spring.data.redis.client-type", "lettuce", "spring.data.redis.lettuce.pool.enabled", "false")));
         environment.merge(application);
         return environment;
     }
