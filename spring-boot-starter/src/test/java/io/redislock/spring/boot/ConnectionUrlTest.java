@@ -77,7 +77,10 @@ class ConnectionUrlTest {
                 "tls-key-file " + certificate.key(), "tls-ca-cert-file " + certificate.pem(), "tls-auth-clients no")) {
             String url = URL + "rediss://127.0.0.1:" + port;
 
-            runner.withPropertyValues(url).run(context -> assertThat(context).as("untrusted").hasFailed());
+            runner.withPropertyValues(url.replace("rediss:", "redis:"))
+                    .run(context -> assertThat(context).getFailure().hasMessageContaining("rediss://"));
+            runner.withPropertyValues(url).run(context ->
+                    assertThat(context).as("untrusted").getFailure().hasMessageNotContaining("rediss://"));
             runner.withPropertyValues(url + "?verifyPeer=NONE").run(context -> assertLocksAreAt(redis.uri(), context));
         }
     }

@@ -16,6 +16,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.springframework.context.support.DefaultLifecycleProcessor;
 import org.springframework.core.NestedExceptionUtils;
@@ -43,6 +44,7 @@ public final class LocksConnection {
 
     private static final Duration FIRST_RETRY = Duration.ofMillis(500);
     private static final Duration LONGEST_RETRY = Duration.ofSeconds(10);
+    private static final Pattern HUNG_UP = Pattern.compile("Connection (reset|closed)|Broken pipe");
 
     private final RedisSource redis;
     private final Supplier<ReactiveRedisLocks.Builder> builders;
@@ -248,10 +250,12 @@ public final class LocksConnection {
                 unreachable);
     }
 
-    /** The message of the root cause, without a full stop. */
+    /** The message of the root cause, without a full stop. A TLS port hangs up on a client that sends plain text. */
     private static String reason(Throwable failure) {
         Throwable root = NestedExceptionUtils.getMostSpecificCause(failure);
         String message = (root.getMessage() == null ? root.toString() : root.getMessage()).strip();
-        return message.endsWith(".") ? message.substring(0, message.length() - 1) : message;
+        return (message.endsWith(".") ? message.substring(0, message.length() - 1) : message)
+                + (HUNG_UP.matcher(message).find() ? ". If that port expects TLS, begin the URL with rediss://, or "
+                        + "set spring.data.redis.ssl.enabled=true beside a host and a port" : "");
     }
 }
