@@ -43,6 +43,27 @@ public final class LockNotAcquiredException extends RedisLockException {
     }
 
     /**
+     * {@return an exception whose message also names the option that ended the wait}
+     *
+     * @param key the key as the caller gave it
+     * @param attempts how many attempts there were, at least 1
+     * @param waited time from the subscription to the last answer
+     * @param holderRemaining what is left of the holder's lease, {@code null} when its key has no expiry or it is not
+     *     known
+     * @param heldHereFor how long a holder in this process has had it, {@code null} when the holder is elsewhere
+     * @param options those of the call
+     */
+    public static LockNotAcquiredException limitedBy(String key, long attempts, Duration waited,
+            @Nullable Duration holderRemaining, @Nullable Duration heldHereFor, LockOptions options) {
+        boolean timeIsUp = options.waitAtMost().filter(limit -> waited.compareTo(limit) >= 0).isPresent();
+        // A call for several keys turns its retries into a time, so a time that is up may stand for either limit.
+        String limit = options.maxRetries() == Long.MAX_VALUE ? "waitAtMost"
+                : (timeIsUp ? "the shorter of waitAtMost and " : "") + "maxRetries = " + options.maxRetries();
+        return new LockNotAcquiredException(key, attempts, waited, holderRemaining, heldHereFor,
+                "; the wait was limited by " + limit);
+    }
+
+    /**
      * {@return the exception for a key that has no expiry, and so is probably no lock}
      *
      * @param key the key as the caller gave it

@@ -95,8 +95,8 @@ final class SingleFlightExecution<T> {
             admissionSlot.dispose();
             return false;
         }
-        caller.startWaitTimer(admissionSlot,
-                waited -> removeAndFinishCaller(caller, caller.loader().lookUpOrFail(notAcquiredError(waited))));
+        caller.startWaitTimer(admissionSlot, waited -> removeAndFinishCaller(caller,
+                caller.loader().lookUpOrFail(notAcquiredError(waited, caller.loader().options()))));
         caller.setCancelHandler(() -> removeCancelledCaller(caller));
         return true;
     }
@@ -159,11 +159,10 @@ final class SingleFlightExecution<T> {
                 failure -> failCallersOrRetryForNested(failure, nested));
     }
 
-    private LockNotAcquiredException notAcquiredError(Duration waited) {
+    private LockNotAcquiredException notAcquiredError(Duration waited, LockOptions options) {
         RedisLock held = lock;
-        return held == null ? new LockNotAcquiredException(key.name(), 1, waited, null, null)
-                : new LockNotAcquiredException(key.name(), 1, waited, held.remaining(),
-                        Duration.ofNanos(flightRegistry.time.nanoTime() - acquiredNanos));
+        return LockNotAcquiredException.limitedBy(key.name(), 1, waited, held == null ? null : held.remaining(),
+                held == null ? null : Duration.ofNanos(flightRegistry.time.nanoTime() - acquiredNanos), options);
     }
 
     private void removeCancelledCaller(FlightCaller<T> caller) {

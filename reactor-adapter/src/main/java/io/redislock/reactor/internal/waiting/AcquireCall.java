@@ -215,8 +215,8 @@ abstract class AcquireCall {
             } else if (neverExpires && environment.store().mayHoldData()) {
                 subscriber().onError(LockNotAcquiredException.neverExpiring(key.name(), attempts, timeWaited()));
             } else {
-                subscriber().onError(new LockNotAcquiredException(key.name(), attempts, timeWaited(), holderRemaining,
-                        heldHereFor));
+                subscriber().onError(LockNotAcquiredException.limitedBy(key.name(), attempts, timeWaited(),
+                        holderRemaining, heldHereFor, options));
             }
         });
     }
