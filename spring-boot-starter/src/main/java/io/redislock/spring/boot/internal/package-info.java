@@ -1,6 +1,6 @@
 /**
  * The implementation of the starter. Nothing in this package or its subpackages is API. This package itself contains
- * only the exception for a failed startup, which the subpackages have in common, and its failure analyzer.
+ * only what the subpackages need to fail a startup: the exception, its failure analyzer, and {@code Refusals}.
  *
  * <p>Four subpackages implement {@code @Locked}. Each may depend only on those that follow it:
  * <ol>

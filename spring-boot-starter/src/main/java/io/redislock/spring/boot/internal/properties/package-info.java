@@ -1,6 +1,6 @@
 /**
  * Explains mistakes in the {@code redislock.*} properties at startup, without changing how any property is interpreted.
- * {@link PropertyNameWarnings} warns of names that are ignored, {@link PropertyValueChecks} warns of suspicious
+ * {@link PropertyNameWarnings} warns of names that are ignored, {@link PropertyValueChecks} reports suspicious
  * values, and {@link BooleanForNumberErrorRewriter} rewords a binding failure. Start at
  * {@code PropertyWarningsAutoConfiguration}, which sets up all three.
  */
