@@ -139,7 +139,7 @@ class LockedTimingMistakesTest {
             return Mono.empty();
         }
 
-        @Scheduled(cron = HOURLY)
+        @Scheduled(cron = HOURLY, zone = "#{'UTC'}")
         @Locked(value = "'job'", skipIfBusy = true)
         Mono<Void> skipping() {
             return Mono.empty();

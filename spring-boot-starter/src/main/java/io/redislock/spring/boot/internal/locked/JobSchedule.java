@@ -61,10 +61,15 @@ final class JobSchedule {
                 rates.add(DurationStyle.detectAndParse(rate, trigger.timeUnit().toChronoUnit()));
             }
         } else if (!cron.equals(Scheduled.CRON_DISABLED)) {
-            String name = placeholders.apply(trigger.zone());
-            ZoneId zone = name.isEmpty() ? ZoneId.systemDefault() : StringUtils.parseTimeZoneString(name).toZoneId();
-            crons.add(new Cron(CronExpression.parse(cron), zone.getRules().getOffset(SAMPLE_START)));
+            crons.add(new Cron(CronExpression.parse(cron),
+                    zoneOf(placeholders.apply(trigger.zone())).getRules().getOffset(SAMPLE_START)));
         }
+    }
+
+    private ZoneId zoneOf(String name) {
+        boolean expression = name.contains("#{");
+        unreadable |= expression;
+        return name.isEmpty() || expression ? ZoneId.systemDefault() : StringUtils.parseTimeZoneString(name).toZoneId();
     }
 
     boolean hasCron() {
