@@ -6,6 +6,7 @@ import io.redislock.spring.boot.RedisLockAutoConfiguration
 import io.redislock.spring.boot.support.FlushedLog
 import io.redislock.test.InMemoryLocks
 import io.redislock.testsupport.Await
+import kotlin.time.Duration
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.extension.ExtendWith
@@ -17,7 +18,6 @@ import org.springframework.boot.test.context.runner.ApplicationContextRunner
 import org.springframework.boot.test.system.CapturedOutput
 import org.springframework.boot.test.system.OutputCaptureExtension
 import reactor.core.publisher.Mono
-import kotlin.time.Duration
 
 private fun isLocked(): Mono<Boolean> = RedisLock.current().hasElement()
 

@@ -10,7 +10,6 @@ import java.util.regex.Pattern;
 import org.apache.commons.logging.Log;
 import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
-import org.springframework.core.env.Environment;
 
 /** Finds property values that are valid, but probably not what their author intended. */
 public final class PropertyValueChecks {
