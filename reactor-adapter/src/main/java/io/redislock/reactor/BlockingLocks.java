@@ -105,7 +105,8 @@ public final class BlockingLocks {
      * Waits for the lock, runs the work on this thread, and releases the lock. The work runs at most once, and the call
      * never ends while it runs. The lease is renewed meanwhile, up to the
      * {@linkplain LockOptions#autoRenew(java.time.Duration) maximum hold}. The release also waits for nested calls of
-     * {@code withLockCallable}, or with {@code finishOnCancel()}, that the work has left running.
+     * {@code withLockCallable}, or with {@code finishOnCancel()}, that the work has left running, and for a
+     * future that it returns.
      *
      * <p><b>A loss</b> interrupts the work. When the work has ended, the call takes that interrupt back, and throws a
      * {@code LockLostException} with the work's exception suppressed. An {@code Error} of the work is thrown instead.
@@ -133,14 +134,14 @@ public final class BlockingLocks {
      * @throws io.redislock.LockLostException when the lock was lost, even if only the release after successful work
      *     finds that out
      * @throws IllegalStateException on a thread where Reactor rejects {@code block()}, and on an event loop of the
-     *     locks; nothing is sent
+     *     locks, where nothing is sent; also when the work returns a publisher, which would run without the lock
      */
     public <T extends @Nullable Object, E extends Throwable> T withLock(String key, LockOptions options,
             Work<RedisLock, T, E> work) throws E {
         Objects.requireNonNull(work, "work");
         Mono<RedisLock> acquisition =
                 Objects.requireNonNull(locks.acquireOrFail(key, aroundWork(options)), "acquireOrFail" + MOCK_HINT);
-        return CallingThreadWork.run(thread -> acquisition, options, work::call, work);
+        return CallingThreadWork.run(thread -> acquisition, options, work::call);
     }
 
     /**
@@ -205,7 +206,7 @@ public final class BlockingLocks {
         Objects.requireNonNull(work, "work");
         return CallingThreadWork.run(
                 thread -> MultiKeyAcquisition.acquireOrFail(locks, keys, aroundWork(options), thread),
-                options, all -> work.call(MultiKeyAcquisition.locksByKey(all)), work);
+                options, all -> work.call(MultiKeyAcquisition.locksByKey(all)));
     }
 
     private static LockOptions aroundWork(LockOptions options) {

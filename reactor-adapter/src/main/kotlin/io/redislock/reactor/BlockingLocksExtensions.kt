@@ -2,8 +2,6 @@ package io.redislock.reactor
 
 import io.redislock.LockOptions
 
-// These functions are inline so that each block has its own class, by which UnfinishedResultWarning names it.
-
 /**
  * Runs [block] on this thread while holding the lock of [key]. It returns and throws as [BlockingLocks.withLock] does,
  * but needs no type arguments. It blocks the thread, so use [withLockAndAwait] in a coroutine.

@@ -4,6 +4,7 @@ import io.redislock.LockLostException
 import io.redislock.LockOptions
 import io.redislock.RedisLockException
 import io.redislock.reactor.internal.composed.LeaderElection
+import io.redislock.reactor.internal.work.CoroutineResults
 import io.redislock.reactor.internal.work.GuardedWork
 import io.redislock.reactor.internal.work.SingleLockGuard
 import io.redislock.reactor.internal.work.WorkEnd
@@ -42,13 +43,11 @@ import reactor.core.publisher.Sinks
  * that was awaited then may still be in the middle of a step.
  *
  * @param stream whether the block emits to a flow or leads, and so may never end
- * @param original the application's own function, which [block] may wrap
  */
 @JvmSynthetic
 internal suspend fun <T> Mono<RedisLock>.thenLocked(
     options: LockOptions,
     stream: Boolean,
-    original: Any,
     block: suspend CoroutineScope.(RedisLock) -> T,
 ): T {
     val caller = currentCoroutineContext()
@@ -85,7 +84,6 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
     if (ofLock != null && ofLock !is LockLostException) { // from another implementation of RedisLock
         ofBlock?.addSuppressed(ofLock)
     }
-    outcome.onSuccess { warnIfUnawaited(it, original, lock) }
     steps.conclude(ofBlock, ofLock)?.let { throw it }
     return outcome.getOrThrow()
 }
@@ -96,7 +94,7 @@ internal suspend fun LeaderElection.ElectAndLeadCycle.serve(
     block: suspend CoroutineScope.(RedisLock) -> Unit,
 ): LeaderElection.ElectAndLeadCycle? =
     try {
-        acquireLeadership().thenLocked(LockOptions.defaults(), stream = true, original = block, block)
+        acquireLeadership().thenLocked(LockOptions.defaults(), stream = true, block)
         null
     } catch (failure: RedisLockException) {
         when {
@@ -169,7 +167,7 @@ private suspend fun <T> whileHeld(
                 watching.add(otherLosses.subscribe(::end, ::end))
                 ensureActive()
                 steps.requireHeld()
-                block()
+                block().also { CoroutineResults.check(it, coroutineContext.reactor()) }
             }
         } finally {
             watching.dispose()

@@ -6,6 +6,7 @@ import io.redislock.LockOptions
 import io.redislock.reactor.internal.composed.LeaderElection
 import io.redislock.reactor.internal.composed.MultiKeyAcquisition
 import io.redislock.reactor.internal.flight.detachedMono
+import io.redislock.reactor.internal.work.CoroutineResults
 import io.redislock.reactor.internal.work.SingleLockGuard
 import io.redislock.reactor.internal.work.WorkProtocol
 import io.redislock.reactor.internal.work.WorkScope
@@ -39,8 +40,8 @@ public suspend fun <T> ReactiveRedisLocks.withLockAndAwait(
  * Under `Dispatchers.Unconfined`, as in suspending handlers of Spring WebFlux, the block begins on the thread of the
  * signal, mostly Lettuce's event loop, where it must not block.
  *
- * Await all work inside the block. A `Mono`, a `Flow` or an unfinished future that it returns would run after the
- * release, and causes one warning.
+ * If the block returns a future or a `Deferred`, the release waits for it, even after a cancel. If it returns a
+ * publisher or a cold `Flow`, which would run without the lock, this function throws `IllegalStateException`.
  *
  * An exception of the block is thrown as it is, also if the release has a problem. An exception of a child cancels the
  * other children. Cancelling the caller, or a `withTimeout` around this call, ends the wait for the lock, or cancels
@@ -63,7 +64,7 @@ public suspend fun <T> ReactiveRedisLocks.withLockAndAwait(
     key: String,
     options: LockOptions,
     block: suspend CoroutineScope.(RedisLock) -> T,
-): T = acquireOrFail(key, options.aroundWork()).thenLocked(options, stream = false, original = block, block)
+): T = acquireOrFail(key, options.aroundWork()).thenLocked(options, stream = false, block)
 
 /**
  * As [withLockAndAwait], but returns `null` when the lock stayed busy and [block] was not called. A busy lock inside
@@ -101,7 +102,7 @@ public fun <T> ReactiveRedisLocks.withLockAsFlow(
     block: suspend (RedisLock) -> Flow<T>,
 ): Flow<T> = lockstepFlow { collector ->
     acquireOrFail(key, options.aroundWork())
-        .thenLocked(options, stream = true, original = block) { lock -> block(lock).collect(collector) }
+        .thenLocked(options, stream = true) { lock -> block(lock).collect(collector) }
 }
 
 /** As the other [withLocksAndAwait] with the default options of these locks. */
@@ -122,7 +123,7 @@ public suspend fun <T> ReactiveRedisLocks.withLocksAndAwait(
     options: LockOptions,
     block: suspend CoroutineScope.(Map<String, RedisLock>) -> T,
 ): T = MultiKeyAcquisition.acquireOrFail(this, keys, options.aroundWork())
-    .thenLocked(options, stream = false, original = block) { all -> block(MultiKeyAcquisition.locksByKey(all)) }
+    .thenLocked(options, stream = false) { all -> block(MultiKeyAcquisition.locksByKey(all)) }
 
 /**
  * As [withLocksAndAwait], but returns `null` when one of the locks stayed busy. Then [block] was not called, and the
@@ -157,7 +158,7 @@ public fun <T> ReactiveRedisLocks.withLocksAsFlow(
     val snapshot = keys.toList()
     return lockstepFlow { collector ->
         MultiKeyAcquisition.acquireOrFail(this, snapshot, options.aroundWork())
-            .thenLocked(options, stream = true, original = block) { all ->
+            .thenLocked(options, stream = true) { all ->
                 block(MultiKeyAcquisition.locksByKey(all)).collect(collector)
             }
     }
@@ -244,7 +245,7 @@ public suspend fun <T> ReactiveRedisLocks.singleFlightAndAwait(
         singleFlight(key, options, detachedMono(caller) { lookup() }) { lock ->
             detachedMono(caller) {
                 WorkProtocol.requireHeld(SingleLockGuard(lock))
-                coroutineScope { compute(lock) }.also { warnIfUnawaited(it, compute, lock) }
+                coroutineScope { compute(lock).also { CoroutineResults.check(it, coroutineContext.reactor()) } }
             }
         }.awaitValue()
     @Suppress("UNCHECKED_CAST") // null only if a computation for this key has returned it

@@ -1,12 +1,10 @@
 package io.redislock.reactor
 
-import io.redislock.reactor.support.LoggedLines
 import io.redislock.test.InMemoryLocks
 import java.io.IOException
 import org.assertj.core.api.Assertions.assertThat
 import org.assertj.core.api.Assertions.assertThatThrownBy
 import org.junit.jupiter.api.Test
-import reactor.core.publisher.Mono
 
 class BlockingLocksExtensionsTest {
     private val blocking = BlockingLocks.of(InMemoryLocks())
@@ -27,15 +25,5 @@ class BlockingLocksExtensionsTest {
         val failure = IOException()
 
         assertThatThrownBy { blocking.locked("a") { throw failure } }.isSameAs(failure)
-    }
-
-    @Test
-    fun eachBlockWithAnUnfinishedResultIsNamedInAWarning() {
-        LoggedLines().use { log ->
-            blocking.locked("unfinished") { Mono.just(1) }
-            blocking.locked("unfinished") { Mono.just(2) }
-
-            assertThat(log.naming("unfinished")).hasSize(2).allMatch { "BlockingLocksExtensionsTest" in it }
-        }
     }
 }

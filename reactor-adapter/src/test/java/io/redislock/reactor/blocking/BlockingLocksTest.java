@@ -199,16 +199,6 @@ class BlockingLocksTest {
     }
 
     @Test
-    void eachFunctionWithAnUnfinishedResultIsNamedInAWarning() {
-        try (LoggedLines log = new LoggedLines()) {
-            blocking.withLock(key, lock -> Mono.empty());
-            blocking.withLocks(List.of(key), all -> new CompletableFuture<>());
-
-            assertThat(log.naming(key)).hasSize(2).allMatch(line -> line.contains("BlockingLocksTest"));
-        }
-    }
-
-    @Test
     void decoratorThatGivesNoHeldLockFailsTheCall() {
         assertThatIllegalStateException().isThrownBy(() ->
                 Decorated.with(REDIS.locks(), lock -> Mono.empty()).runWithLock(key, lock -> gate.release()));

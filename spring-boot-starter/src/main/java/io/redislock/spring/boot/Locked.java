@@ -24,8 +24,8 @@ import org.springframework.aot.hint.annotation.Reflective;
  * {@link io.redislock.reactor.ReactiveRedisLocks#withLock(String, LockOptions, java.util.function.Function) withLock}.
  *
  * <p>With {@code @Transactional} on the same method, a reactive transaction begins when the lock is held, and has ended
- * before the lock is released. Run a JDBC or JPA transaction inside {@code withLockCallable}: if it merely runs on
- * another scheduler or dispatcher, it commits even after the lock has been lost.
+ * before the lock is released. A loss also rolls back a JDBC or JPA transaction in the method's coroutine. In a
+ * pipeline, run one inside {@code withLockCallable}: if it merely runs on another scheduler, it commits after a loss.
  *
  * <p>A call from within the same bean does not pass the proxy, and so takes no lock. That fails the startup, unless
  * {@link #suppressWarnings()} allows it.

@@ -93,6 +93,7 @@ final class BlockingWorkRunner<T> {
                 called = true;
                 value = BlockingWorkThreadMarker.callWithThreadMarked(scope, scheduler, nestingLevel,
                         sink.contextView(), () -> function.call(lock));
+                UnfinishedResults.checkResultOfBlockingFunction(value, scope);
             }
         } catch (Throwable thrown) {
             failure = thrown;

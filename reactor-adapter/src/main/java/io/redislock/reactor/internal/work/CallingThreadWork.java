@@ -36,7 +36,6 @@ public final class CallingThreadWork<T extends @Nullable Object> {
     }
 
     private final Body<T> function;
-    private final Object original;
     private final Context context = captureContext();
     private final WorkScope scope = new WorkScope(context);
     private final Semaphore releasedOrLost = new Semaphore(0);
@@ -45,26 +44,24 @@ public final class CallingThreadWork<T extends @Nullable Object> {
     private @Nullable Result<T> result;
     private @Nullable Throwable failure;
 
-    private CallingThreadWork(Body<T> function, Object original) {
+    private CallingThreadWork(Body<T> function) {
         this.function = function;
-        this.original = original;
     }
 
     /**
      * Throws the function's checked exceptions without declaring them.
      *
      * @param acquisition receives the calling thread, which runs tasks for as long as it waits for the lock
-     * @param original the application's own function, to be named in a warning
      */
     public static <T extends @Nullable Object> T run(Function<Executor, Mono<RedisLock>> acquisition,
-            LockOptions options, Body<T> function, Object original) {
+            LockOptions options, Body<T> function) {
         if (Schedulers.isInNonBlockingThread() || EventLoopBudget.isOnEventLoop()) {
             throw new IllegalStateException("BlockingLocks cannot be used on the thread "
                     + Thread.currentThread().getName() + ", which must not block. In a pipeline, use withLock or "
                     + "withLockCallable of ReactiveRedisLocks");
         }
         return CallingThread.reserveDuring(() ->
-                new CallingThreadWork<>(function, original).acquireCallAndRelease(acquisition, options));
+                new CallingThreadWork<>(function).acquireCallAndRelease(acquisition, options));
     }
 
     /** Gives decorators and spans the caller's registered thread-locals. The {@code Mono} completes at once. */
@@ -131,7 +128,7 @@ public final class CallingThreadWork<T extends @Nullable Object> {
         return BlockingWorkThreadMarker.callWithThreadMarked(scope, occupied, level, context, () -> {
             try {
                 T value = function.call(lock);
-                UnfinishedResultWarning.warnIfUnfinished(value, original, lock.key());
+                UnfinishedResults.checkResultOfBlockingFunction(value, scope);
                 return new Result<>(value);
             } catch (Throwable thrown) {
                 throw CallingThreadWork.<RuntimeException>rethrow(thrown);

@@ -43,19 +43,12 @@ public final class GuardedWork {
     public static <T> Mono<T> blocking(Mono<RedisLock> acquisition, LockOptions options,
             LockCallable<? extends T> work) {
         Objects.requireNonNull(work, "work");
-        return blocking(acquisition, options, work, work);
-    }
-
-    /** @param original the application's function, which the work adapts */
-    public static <T> Mono<T> blocking(Mono<RedisLock> acquisition, LockOptions options,
-            LockCallable<? extends T> work, Object original) {
-        LockCallable<T> call = lock -> UnfinishedResultWarning.warnIfUnfinished(work.call(lock), original, lock.key());
         Mono<RedisLock> marked = Mono.deferContextual(context -> {
             Objects.requireNonNull(CallContext.of(context).acquiringScope(), "around work").markAsBlockingFunction();
             return acquisition;
         });
         return one(marked, options,
-                lock -> Mono.<T>create(sink -> new BlockingWorkRunner<>(lock, call, sink).start()));
+                lock -> Mono.<T>create(sink -> new BlockingWorkRunner<>(lock, work, sink).start()));
     }
 
     /** Logs an error that has no caller left to go to. */

@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.internal.locked;
 
+import io.redislock.reactor.internal.work.CoroutineResults;
 import io.redislock.spring.boot.internal.advice.ContextAndCancellationBridge;
 import io.redislock.spring.boot.internal.coroutine.CoroutineInvocations;
 import io.redislock.spring.boot.internal.coroutine.FlowFluxConverter;
@@ -43,7 +44,8 @@ record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutin
                 Flux<Object> body = call.runInCallerContext(context -> CoroutinesUtils.invokeSuspendingFunction(
                         context, innermostInvocation.getMethod(), innermostInvocation.getThis(),
                         innermostInvocation.getArguments()));
-                return multiValue ? body : Mono.fromDirect(body);
+                return multiValue ? body : Mono.deferContextual(context ->
+                        Mono.fromDirect(body).doOnNext(value -> CoroutineResults.check(value, context)));
             });
         });
         return multiValue ? result : result.singleOrEmpty();

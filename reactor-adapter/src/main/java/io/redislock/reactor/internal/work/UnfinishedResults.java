@@ -1,0 +1,68 @@
+package io.redislock.reactor.internal.work;
+
+import io.redislock.internal.protocol.WireText;
+import java.time.Duration;
+import java.util.Arrays;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Flow;
+import java.util.concurrent.Future;
+import org.jspecify.annotations.Nullable;
+import org.reactivestreams.Publisher;
+import reactor.core.Disposable;
+import reactor.core.publisher.Flux;
+
+/**
+ * Keeps the result of a blocking or suspending function from running without the lock. A publisher has not begun, and
+ * only its caller knows how to subscribe to it, so the call fails. A future is already running, so the release waits
+ * for it. That wait occupies no thread. It outlasts a cancel, because cancelling a future rarely stops its task.
+ */
+public final class UnfinishedResults {
+
+    /** A plain {@code Future} has no callback, so it is polled at intervals that grow to this length. */
+    private static final int MAX_POLL_MILLIS = 100;
+    /** It goes by names, because Kotlin may be absent. Collecting a {@code SharedFlow} starts no work. */
+    private static final ClassValue<Boolean> IS_LAZY = new ClassValue<>() {
+        @Override
+        protected Boolean computeValue(Class<?> type) {
+            return Publisher.class.isAssignableFrom(type) || Flow.Publisher.class.isAssignableFrom(type)
+                    || (isSubtype(type, "kotlinx.coroutines.flow.Flow")
+                            && !isSubtype(type, "kotlinx.coroutines.flow.SharedFlow"));
+        }
+    };
+
+    private UnfinishedResults() {
+    }
+
+    /** Call this while the scope is running. */
+    static void checkResultOfBlockingFunction(@Nullable Object result, WorkScope scope) {
+        check(result, scope, "blocking function",
+                "Use withLock for a Mono, withLockMany for a Flux, or withLockAsFlow for a Flow");
+    }
+
+    static void check(@Nullable Object result, WorkScope scope, String kindOfWork, String remedy) {
+        LockProtectingWork lock = scope.protectingLock();
+        if (result == null || lock == null) {
+            return;
+        }
+        if (result instanceof CompletionStage<?> stage) {
+            Disposable hold = scope.deferRelease();
+            stage.whenComplete((value, failure) -> hold.dispose());
+        } else if (result instanceof Future<?> future && !future.isDone()) {
+            Disposable hold = scope.deferRelease();
+            Flux.range(1, Integer.MAX_VALUE)
+                    .map(round -> Duration.ofMillis(Math.min(round, MAX_POLL_MILLIS)))
+                    .concatMap(scope.time()::delayThenLeaveTimerThread)
+                    .takeUntil(tick -> future.isDone())
+                    .takeUntilOther(scope.whenLockEnded())
+                    .subscribe(null, timerShutDown -> hold.dispose(), hold::dispose);
+        } else if (IS_LAZY.get(result.getClass())) {
+            throw new IllegalStateException("The " + kindOfWork + " under the lock " + WireText.shown(lock.key())
+                    + " has returned a publisher or a flow, which would run without the lock. " + remedy);
+        }
+    }
+
+    private static boolean isSubtype(@Nullable Class<?> type, String name) {
+        return type != null && (type.getName().equals(name) || isSubtype(type.getSuperclass(), name)
+                || Arrays.stream(type.getInterfaces()).anyMatch(parent -> isSubtype(parent, name)));
+    }
+}
