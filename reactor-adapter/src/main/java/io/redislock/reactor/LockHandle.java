@@ -87,6 +87,11 @@ final class LockHandle implements RedisLock, UndecoratedGrantedLock {
     }
 
     @Override
+    public boolean hasOtherHolders() {
+        return holder.hasOpenSiblings();
+    }
+
+    @Override
     public boolean isKeptAfterClose() {
         return holder.isOpen() && held.loss().orElse(null) == LockLoss.CLOSED && held.lease().state() == LockState.LOST
                 && held.lease().isBeforeDeadline();

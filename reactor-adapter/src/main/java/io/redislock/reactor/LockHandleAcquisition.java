@@ -52,11 +52,11 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
             }
             WorkScope enclosing = call.enclosingRunningScope();
             if (enclosing == null) {
-                return acquireOwnLease(multiKeyPart != null);
+                return borrowOrAcquire(multiKeyPart != null, context);
             }
             RedisLock joined = new ReentrantJoinAndDeadlockCheck(leaseServices, waiter.key(), options)
                     .joinEnclosingLease(enclosing, context);
-            Mono<RedisLock> lock = joined == null ? acquireOwnLease(multiKeyPart != null)
+            Mono<RedisLock> lock = joined == null ? borrowOrAcquire(multiKeyPart != null, context)
                     : emitUnlessClosing(joined, nested, context);
             return nested ? lock : coordinateLeaderJob(lock, enclosing, multiKeyPart, context);
         });
@@ -70,7 +70,13 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
         }
     }
 
-    private Mono<RedisLock> acquireOwnLease(boolean oneOfSeveral) {
+    private Mono<RedisLock> borrowOrAcquire(boolean oneOfSeveral, ContextView context) {
+        RequestWork request = RequestWork.of(context);
+        RedisLock lent = request == null ? null : new ReentrantJoinAndDeadlockCheck(leaseServices, waiter.key(),
+                options).borrowFromResponse(request, context);
+        if (lent != null) {
+            return emitUnlessClosing(lent, true, context);
+        }
         return table.acquire(waiter).map(lease -> {
             LockHandle handle = new LockHandle(lease);
             lease.renewWhileReachable(handle, oneOfSeveral);

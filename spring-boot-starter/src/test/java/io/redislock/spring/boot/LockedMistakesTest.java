@@ -169,7 +169,7 @@ class LockedMistakesTest {
         assertThat(log).containsOnlyOnce("Doubtful.work: atLeast = \"1000\" is read as 1000 milliseconds. Add a unit")
                 .containsOnlyOnce("Doubtful.work: expiry = \"${lease:30000}\" is read as 30000 milliseconds")
                 .containsOnlyOnce("Doubtful.work: the name \"${app}\" is taken literally")
-                .containsOnlyOnce("Doubtful.work: the publisher nested in")
+                .containsOnlyOnce("Doubtful.work: the body of its response is a publisher")
                 .doesNotContain("Doubtful.sound");
     }
 

@@ -9,6 +9,7 @@ import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.thread.AsyncLogger;
+import io.redislock.reactor.internal.work.RequestWork;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.util.List;
@@ -66,6 +67,13 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
             throw cannotAcquireError(rejectionReason);
         }
         return null;
+    }
+
+    /** Returns a handle on a lease that the call's HTTP request keeps for its response, or else {@code null}. */
+    public @Nullable RedisLock borrowFromResponse(RequestWork request, ContextView context) {
+        UndecoratedGrantedLock lent = request.responseLocks()
+                .lendOrGiveUp(issuer, key, grant -> findReasonNotToJoin(grant) == null, context);
+        return lent == null ? null : (RedisLock) lent.handle();
     }
 
     private @Nullable String findReasonNotToJoin(UndecoratedGrantedLock grant) {

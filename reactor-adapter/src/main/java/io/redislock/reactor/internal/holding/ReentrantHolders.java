@@ -210,14 +210,17 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
                 joinedHolders.remove(this);
             }
             if (leaseHeld) {
-                return hasOpenHolderMatching(other -> other != this) ? HolderExitStatus.LEFT_WHILE_HELD
-                        : HolderExitStatus.LEFT_LAST;
+                return hasOpenSiblings() ? HolderExitStatus.LEFT_WHILE_HELD : HolderExitStatus.LEFT_LAST;
             }
             // After a loss, the application might never release a handle from acquire(). So leave the release only to a
             // holder with running work, which ends by itself.
             return hasOpenHolderMatching(other -> other != this && other.hasRunningWork())
                     ? HolderExitStatus.LEFT_AFTER_LOSS
                     : HolderExitStatus.LEFT_LAST;
+        }
+
+        public boolean hasOpenSiblings() {
+            return hasOpenHolderMatching(other -> other != this);
         }
 
         public void markAsNestedInLeaderWork() {

@@ -47,6 +47,7 @@ public final class RequestWork {
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
 
     private final boolean awaitsWork;
+    private final ResponseLocks responseLocks = new ResponseLocks();
     private volatile boolean begun;
     private volatile boolean ended;
     @GuardedBy("this")
@@ -70,6 +71,10 @@ public final class RequestWork {
     /** A flight belongs to no single request, and finishes whether or not its callers leave. */
     public static Context removeFrom(Context caller) {
         return caller.delete(RequestWork.class);
+    }
+
+    public ResponseLocks responseLocks() {
+        return responseLocks;
     }
 
     /** Whether the request has been given a lock, so that repeating it could repeat what it has done. */

@@ -28,6 +28,9 @@ public interface UndecoratedGrantedLock extends LockProtectingWork {
      */
     boolean isReleasedByHolder();
 
+    /** Whether another handle on this lease has not been released yet. */
+    boolean hasOtherHolders();
+
     /** Whether closing has ended the lease, but the key is neither released nor past its deadline. Reads the clock. */
     boolean isKeptAfterClose();
 

@@ -55,7 +55,7 @@ record LockedMethodParser(LazyLocksBeanLookup locks, Environment environment, Re
             job.checkOtherInstancesSkip();
         }
         return new LockedMethod(method, adapter, locks, keys, options, job,
-                LockedReturnTypeChecks.warnOrRequireBodyCheck(method, findings));
+                ResponseBodyGuard.of(method, findings, environment));
     }
 
     private static void checkAttributes(Locked locked, Findings findings) {

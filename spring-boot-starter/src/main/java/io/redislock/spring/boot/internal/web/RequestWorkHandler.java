@@ -1,6 +1,8 @@
 package io.redislock.spring.boot.internal.web;
 
 import io.redislock.reactor.internal.work.RequestWork;
+import java.util.concurrent.atomic.AtomicBoolean;
+import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import org.springframework.core.io.buffer.NettyDataBufferFactory;
 import org.springframework.http.HttpHeaders;
@@ -15,8 +17,9 @@ import reactor.core.publisher.Operators;
 import reactor.util.context.Context;
 
 /**
- * Gives each request its {@link RequestWork}, which decides when a disconnect cancels the request. A {@code WebFilter}
- * would not do, because exception handlers and form data bypass the filters.
+ * Gives each request its {@link RequestWork}, which decides when a disconnect cancels the request, and keeps
+ * locks until the response has been written. A {@code WebFilter} would not do, because exception handlers and form data
+ * bypass the filters.
  *
  * <p>A disconnect waits only on Reactor Netty. A servlet container rarely notices one while the work runs, and does
  * not tolerate a request that goes on after it. GET and HEAD never wait, because a long poll whose client has left
@@ -64,6 +67,7 @@ public final class RequestWorkHandler implements HttpHandler {
         private final CoreSubscriber<? super Void> server;
         private final RequestWork work;
         private final Context context;
+        private final AtomicBoolean signalled = new AtomicBoolean();
         private Subscription upstream = Operators.emptySubscription();
 
         RequestSubscriber(CoreSubscriber<? super Void> server, RequestWork work) {
@@ -75,6 +79,7 @@ public final class RequestWorkHandler implements HttpHandler {
         @Override
         public void onSubscribe(Subscription subscription) {
             upstream = subscription;
+            work.responseLocks().onLoss(this::abort);
             server.onSubscribe(this);
         }
 
@@ -85,7 +90,17 @@ public final class RequestWorkHandler implements HttpHandler {
 
         @Override
         public void cancel() {
-            work.onDisconnect(upstream::cancel);
+            work.onDisconnect(() -> {
+                signalled.set(true);
+                upstream.cancel();
+                work.responseLocks().release(loss -> { });
+            });
+        }
+
+        /** The exception handlers are cancelled too, so the server answers 500 or closes the connection. */
+        private void abort(Throwable loss) {
+            upstream.cancel();
+            onError(loss);
         }
 
         @Override
@@ -95,13 +110,25 @@ public final class RequestWorkHandler implements HttpHandler {
         @Override
         public void onError(Throwable failure) {
             work.onEnd();
-            server.onError(failure);
+            work.responseLocks().release(loss -> signal(failure));
         }
 
         @Override
         public void onComplete() {
             work.onEnd();
-            server.onComplete();
+            work.responseLocks().release(this::signal);
+        }
+
+        /** This ends an empty or a chunked response, whose client therefore finds the lock free. */
+        private void signal(@Nullable Throwable failure) {
+            if (signalled.getAndSet(true)) {
+                return;
+            }
+            if (failure == null) {
+                server.onComplete();
+            } else {
+                server.onError(failure);
+            }
         }
 
         @Override
