@@ -1,6 +1,5 @@
 package io.redislock.spring.boot.recipes;
 
-import static io.redislock.RedisLockException.busy;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.spring.boot.support.WebFluxApplication;
