@@ -233,7 +233,7 @@ public final class LettuceLockStore implements LockStore, InFlightLimiterProvide
     private <T> Mono<Answer<T>> script(LockScript script, Function<Long, T> parser, Duration timeout, LockKey key,
             String... values) {
         return new StoreCall<>(connections, StoreRequest.script(script, key.onTheWire(), values), parser, timeout)
-                .as(script == LockScript.TAKE ? Purpose.ACQUISITION : Purpose.OTHER);
+                .as(script == LockScript.TAKE ? Purpose.TAKE : Purpose.OTHER);
     }
 
     private <T> Mono<Answer<T>> fenced(LockScript script, Function<Long, T> parser, Duration timeout, LockKey key,

@@ -45,7 +45,7 @@ record ReadLockAndPermitCommands(Connections connections, PubSubNotifyingCommand
             Duration expiry, Duration timeout) {
         String[] values = scriptArguments(operation, key, owner, expiry);
         return new StoreCall<>(connections, StoreRequest.script(LockScript.SHARED, key.onTheWire(), values), parser,
-                timeout).as(operation.equals("take") ? Purpose.ACQUISITION : Purpose.OTHER);
+                timeout).as(operation.equals("take") ? Purpose.TAKE : Purpose.OTHER);
     }
 
     /** Runs an operation that may end a lease sooner than waiters expect, such as a release. */

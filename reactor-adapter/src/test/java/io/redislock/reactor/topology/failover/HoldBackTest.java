@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.lettuce.core.RedisURI;
 import io.lettuce.core.protocol.CommandType;
 import io.redislock.LockOptions;
+import io.redislock.internal.protocol.LockScript;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.Deployment;
@@ -88,14 +89,33 @@ class HoldBackTest {
         ReactiveRedisLocks other = deployment.locks(RedisURI.create(server.uri()));
 
         server.kill();
-        Await.until("the outage is noticed", () -> other.acquire(KEY, LocksFixture.IMPATIENT).thenReturn(false)
-                .onErrorResume(failure -> Mono.just(failure.getMessage().contains("cannot be reached")))
-                .block(Await.PATIENCE));
+        awaitFailedConnect(other);
         long before = System.nanoTime();
         server.restart();
 
         assertHeldBack(before, grantTime(other.acquireOrFail(KEY).retryWhen(RETRY)));
         assertThat(held.lost().block(Await.PATIENCE)).isNotNull();
+    }
+
+    @Test
+    @Tag("slow")
+    void takeThatLettuceSendsAtItsReconnectIsDelayedButSucceeds() {
+        FaultProxy proxy = proxy();
+        ReactiveRedisLocks locks = warm(proxy.uri());
+        deployment.adminConnection(restarted).scriptLoad(LockScript.TAKE.source());
+        proxy.blackhole(true);
+        CompletableFuture<Long> taken = locks.take(KEY, "ours", Duration.ofMinutes(1)).filter(Boolean::booleanValue)
+                .single().map(done -> System.nanoTime()).toFuture();
+        proxy.refuse(true);
+        proxy.cut();
+        awaitFailedConnect(locks);
+
+        long before = System.nanoTime();
+        proxy.leadTo(restarted);
+        proxy.blackhole(false);
+        proxy.refuse(false);
+
+        assertHeldBack(before, taken);
     }
 
     @Test
@@ -244,6 +264,12 @@ class HoldBackTest {
 
     private static CompletableFuture<Long> grantTime(Mono<RedisLock> acquisition) {
         return acquisition.flatMap(lock -> lock.release().thenReturn(System.nanoTime())).toFuture();
+    }
+
+    private static void awaitFailedConnect(ReactiveRedisLocks locks) {
+        Await.until("a connect has failed", () -> locks.acquire("probe", LocksFixture.IMPATIENT).thenReturn(false)
+                .onErrorResume(failure -> Mono.just(failure.getMessage().contains("cannot be reached")))
+                .block(Await.PATIENCE));
     }
 
     private static void reconnect(FaultProxy proxy, ReactiveRedisLocks locks) {

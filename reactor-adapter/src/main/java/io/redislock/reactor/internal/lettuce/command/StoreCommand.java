@@ -61,8 +61,14 @@ public final class StoreCommand<R> extends Command<String, String, R> implements
         }
     }
 
-    /** A helper is about a key that the library keeps beside a lock. An acquisition may give a key to a new holder. */
-    public enum Purpose { HELPER, ACQUISITION, OTHER }
+    /** A helper is about a key that the library keeps beside a lock. A take acquires with the caller's own value. */
+    public enum Purpose {
+        HELPER, ACQUISITION, TAKE, OTHER;
+
+        public boolean mayGiveKeyToNewHolder() {
+            return this == ACQUISITION || this == TAKE;
+        }
+    }
 
     private static final int WITHDRAWN = -1;
 

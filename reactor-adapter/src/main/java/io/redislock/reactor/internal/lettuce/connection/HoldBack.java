@@ -13,7 +13,7 @@ import reactor.core.Disposables;
  * still work. During the delay, those holders reconnect, check their leases and cancel their work.
  *
  * <p>After its own reconnect, Lettuce writes the commands that it has kept, so some acquisitions run all the same.
- * {@link StoreCall} ignores their replies, and repeats them afterwards.
+ * {@link StoreCall} repeats them afterwards, or for a {@code take}, delays the reply.
  */
 public final class HoldBack {
 

@@ -8,7 +8,6 @@ import io.lettuce.core.api.StatefulRedisConnection;
 import io.netty.channel.Channel;
 import io.redislock.reactor.internal.lettuce.command.ErrorHint;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
-import io.redislock.reactor.internal.lettuce.command.StoreCommand.Purpose;
 import io.redislock.reactor.internal.lettuce.loop.EventLoopWatchdog;
 import io.redislock.reactor.internal.lettuce.pubsub.PubSubFallbackWaiterNotifier;
 import io.redislock.reactor.internal.overload.InFlightLimiter;
@@ -228,7 +227,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     }
 
     boolean holdsBack(StoreCommand<?> command) {
-        return holdBack.isActive() && command.purpose() == Purpose.ACQUISITION;
+        return holdBack.isActive() && command.purpose().mayGiveKeyToNewHolder();
     }
 
     /** Without a connection, commands fail at once and begin the search themselves. */

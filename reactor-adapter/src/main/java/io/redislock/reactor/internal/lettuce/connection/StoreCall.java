@@ -33,8 +33,8 @@ import reactor.core.publisher.Sinks;
  * {@link StoreCommand}, and replaces that with another if the reply or the failure calls for it. Lettuce may also write
  * each command several times, after reconnects. So a request must be safe to repeat, and each outcome has two parts:
  * <ul>
- * <li><b>Is another command sent?</b> {@code resendAfter} and {@code repeatsEarlyAcquisition} have the causes. Only
- *     the timeout limits their number, and none is sent after it or after a cancel.
+ * <li><b>Is another command sent?</b> {@code resendAfter} and {@code holdsBackReply} have the causes. Only the
+ *     timeout limits their number, and none is sent after it or after a cancel.
  * <li><b>May the request have run?</b> The caller must then clean up, and cannot trust a reply such as "absent".
  *     {@code mayHaveRun} decides: each write of each command counts, unless its own reply rules that out.
  * </ul>
@@ -211,7 +211,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             if (scriptMissing) {
                 from.detector().onScriptMissing(replied.script());
             }
-            if (error == null && call.purpose == Purpose.ACQUISITION && repeatsEarlyAcquisition(replied, from)) {
+            if (error == null && call.purpose.mayGiveKeyToNewHolder() && holdsBackReply(replied, from)) {
                 return;
             }
             if (resends(replied, error, null)) {
@@ -220,6 +220,10 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             if (scriptMissing) {
                 from.session().rememberScriptIsMissing(replied);
             }
+            deliver(replied, error, from);
+        }
+
+        private void deliver(StoreCommand<R> replied, @Nullable String error, PrimaryConnection from) {
             T reply;
             try {
                 reply = error != null ? null
@@ -246,9 +250,14 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
         /**
          * Returns true if the acquisition has run before its server could be trusted, so that its reply must not count.
-         * A plain command cannot reveal a restart, so it is repeated as a script.
+         * It is repeated later, as a script if only that can reveal a restart. A repeated take would find its own value
+         * and fail, so its reply is delayed instead.
          */
-        private boolean repeatsEarlyAcquisition(StoreCommand<R> replied, PrimaryConnection from) {
+        private boolean holdsBackReply(StoreCommand<R> replied, PrimaryConnection from) {
+            if (call.purpose == Purpose.TAKE) {
+                from.detector().onAcquisitionAnswered(replied.script());
+                return from.holdBack().tryDelay(() -> Steps.run(() -> deliver(replied, null, from)));
+            }
             StoreCommand<R> again = from.holdsBack(replied) ? call.request.command(this)
                     : replied.script().isEmpty() && from.detector().awaitsScript() ? call.request.asScript(this) : null;
             if (again == null) {
@@ -416,7 +425,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
         /** The timeout of an acquisition begins anew when a hold-back ends, or that could make the call fail. */
         private boolean restartsAfterHoldBack() {
-            if (call.purpose != Purpose.ACQUISITION || phase != SENT) {
+            if (!call.purpose.mayGiveKeyToNewHolder() || phase != SENT) {
                 return false;
             }
             PrimaryConnection to = server();
