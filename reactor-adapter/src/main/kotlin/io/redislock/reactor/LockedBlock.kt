@@ -4,12 +4,12 @@ import io.redislock.LockLostException
 import io.redislock.LockOptions
 import io.redislock.RedisLockException
 import io.redislock.reactor.internal.composed.LeaderElection
-import io.redislock.reactor.internal.work.CoroutineResults
 import io.redislock.reactor.internal.work.GuardedWork
 import io.redislock.reactor.internal.work.SingleLockGuard
 import io.redislock.reactor.internal.work.WorkEnd
 import io.redislock.reactor.internal.work.WorkProtocol
 import io.redislock.reactor.internal.work.WorkScope
+import io.redislock.reactor.internal.work.checkResult
 import kotlin.coroutines.ContinuationInterceptor
 import kotlin.coroutines.CoroutineContext
 import kotlinx.coroutines.CancellationException
@@ -167,7 +167,7 @@ private suspend fun <T> whileHeld(
                 watching.add(otherLosses.subscribe(::end, ::end))
                 ensureActive()
                 steps.requireHeld()
-                block().also { CoroutineResults.check(it, coroutineContext.reactor()) }
+                block().also { checkResult(it, coroutineContext.reactor()) }
             }
         } finally {
             watching.dispose()

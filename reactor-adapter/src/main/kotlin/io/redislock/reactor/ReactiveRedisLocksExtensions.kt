@@ -6,10 +6,10 @@ import io.redislock.LockOptions
 import io.redislock.reactor.internal.composed.LeaderElection
 import io.redislock.reactor.internal.composed.MultiKeyAcquisition
 import io.redislock.reactor.internal.flight.detachedMono
-import io.redislock.reactor.internal.work.CoroutineResults
 import io.redislock.reactor.internal.work.SingleLockGuard
 import io.redislock.reactor.internal.work.WorkProtocol
 import io.redislock.reactor.internal.work.WorkScope
+import io.redislock.reactor.internal.work.checkResult
 import java.time.Duration
 import kotlinx.coroutines.CoroutineScope
 import kotlinx.coroutines.coroutineScope
@@ -245,7 +245,7 @@ public suspend fun <T> ReactiveRedisLocks.singleFlightAndAwait(
         singleFlight(key, options, detachedMono(caller) { lookup() }) { lock ->
             detachedMono(caller) {
                 WorkProtocol.requireHeld(SingleLockGuard(lock))
-                coroutineScope { compute(lock).also { CoroutineResults.check(it, coroutineContext.reactor()) } }
+                coroutineScope { compute(lock).also { checkResult(it, coroutineContext.reactor()) } }
             }
         }.awaitValue()
     @Suppress("UNCHECKED_CAST") // null only if a computation for this key has returned it

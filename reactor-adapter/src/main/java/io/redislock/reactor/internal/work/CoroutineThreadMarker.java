@@ -4,8 +4,9 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Names the work of the coroutine that is running on this thread, for a blocking transaction, which has no Reactor
- * context. {@code ThreadMarkingElement} keeps it up to date. Unlike {@link BlockingWorkThreadMarker}, it does not make
- * a call nested, because a coroutine on an event loop can run unrelated subscribers.
+ * context. {@code ThreadMarkingElement} and the starter's {@code CoroutineEndWatcher} keep it up to date. Unlike
+ * {@link BlockingWorkThreadMarker}, it does not make a call nested, because a coroutine on an event loop can run
+ * unrelated subscribers.
  */
 public final class CoroutineThreadMarker {
 
@@ -20,7 +21,7 @@ public final class CoroutineThreadMarker {
     }
 
     /** Returns the previous scope, which the caller must restore. */
-    static @Nullable WorkScope swapCurrent(@Nullable WorkScope scope) {
+    public static @Nullable WorkScope swapCurrent(@Nullable WorkScope scope) {
         WorkScope previous = CURRENT.get();
         CURRENT.set(scope);
         return previous;

@@ -10,6 +10,7 @@ import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
+import reactor.util.context.ContextView;
 
 /**
  * Keeps the result of a blocking or suspending function from running without the lock. A publisher has not begun, and
@@ -39,7 +40,16 @@ public final class UnfinishedResults {
                 "Use withLock for a Mono, withLockMany for a Flux, or withLockAsFlow for a Flow");
     }
 
-    static void check(@Nullable Object result, WorkScope scope, String kindOfWork, String remedy) {
+    /** @param work the coroutine's Reactor context, which has no scope if the locks are a mock */
+    public static void checkResultOfCoroutine(@Nullable Object result, ContextView work) {
+        WorkScope scope = WorkScope.current(work);
+        if (scope != null) {
+            check(result, scope, "coroutine",
+                    "Await it inside, as with awaitSingleOrNull() or toList(), or use withLockAsFlow for a stream");
+        }
+    }
+
+    private static void check(@Nullable Object result, WorkScope scope, String kindOfWork, String remedy) {
         LockProtectingWork lock = scope.protectingLock();
         if (result == null || lock == null) {
             return;

@@ -2,9 +2,11 @@ package io.redislock.spring.boot.coroutines
 
 import io.redislock.spring.boot.Contexts
 import io.redislock.spring.boot.Locked
+import io.redislock.test.InMemoryLocks
 import java.util.concurrent.CompletableFuture
 import java.util.concurrent.TimeUnit
 import java.util.concurrent.atomic.AtomicInteger
+import kotlinx.coroutines.CoroutineStart
 import kotlinx.coroutines.async
 import kotlinx.coroutines.awaitAll
 import kotlinx.coroutines.runBlocking
@@ -37,6 +39,19 @@ class UnfinishedLockedResultTest {
             assertThatIllegalStateException()
                 .isThrownBy { runBlocking<Any> { bank.any { Mono.fromSupplier { 1 } } } }
                 .withMessageContaining("would run without the lock")
+        }
+    }
+
+    @Test
+    fun lazyDeferredRunsUnderTheLock() {
+        runner.run { context ->
+            val locks = context.getBean(InMemoryLocks::class.java)
+
+            runBlocking {
+                val lazy = async(start = CoroutineStart.LAZY) { locks.holds().size }
+
+                assertThat(context.getBean(Bank::class.java).any { lazy }.await()).isEqualTo(1)
+            }
         }
     }
 

@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.internal.coroutine;
 
+import io.redislock.reactor.internal.work.CoroutineThreadMarker;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 
@@ -11,6 +12,8 @@ import kotlin.coroutines.CoroutineContext;
 import kotlinx.coroutines.Job;
 import kotlinx.coroutines.JobKt;
 import kotlinx.coroutines.ThreadContextElement;
+import kotlinx.coroutines.reactor.ReactorContext;
+import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import reactor.core.CoreSubscriber;
 import reactor.core.Disposable;
@@ -24,10 +27,11 @@ import reactor.util.context.ContextView;
  *
  * <p>Only the coroutine's {@code Job} shows that end, because a cancelled publisher sends no further signal. Spring
  * does not expose the job, so this class obtains it by being a {@code ThreadContextElement}: before the coroutine first
- * runs, Kotlin calls {@link #updateThreadContext} with a context that contains the job.
+ * runs, Kotlin calls {@link #updateThreadContext} with a context that contains the job. As such an element, it also
+ * sets the {@link CoroutineThreadMarker}.
  */
 final class CoroutineEndWatcher extends AbstractCoroutineContextElement
-        implements ThreadContextElement<Unit> {
+        implements ThreadContextElement<@Nullable WorkScope> {
 
     private static final CoroutineContext.Key<CoroutineEndWatcher> KEY = new CoroutineContext.Key<>() {
     };
@@ -65,7 +69,7 @@ final class CoroutineEndWatcher extends AbstractCoroutineContextElement
     }
 
     @Override
-    public Unit updateThreadContext(CoroutineContext context) {
+    public @Nullable WorkScope updateThreadContext(CoroutineContext context) {
         if (started.compareAndSet(false, true)) {
             Job job = JobKt.getJob(context);
             Disposable hold = holdAndRegister(scope -> scope.deferRelease(job::isCancelled));
@@ -74,12 +78,13 @@ final class CoroutineEndWatcher extends AbstractCoroutineContextElement
                 return Unit.INSTANCE;
             });
         }
-        return Unit.INSTANCE;
+        ReactorContext reactor = context.get(ReactorContext.Key);
+        return CoroutineThreadMarker.swapCurrent(reactor == null ? null : WorkScope.current(reactor.getContext()));
     }
 
     @Override
-    public void restoreThreadContext(CoroutineContext context, Unit before) {
-        // There is nothing to restore, because updateThreadContext stores nothing on the thread.
+    public void restoreThreadContext(CoroutineContext context, @Nullable WorkScope before) {
+        CoroutineThreadMarker.swapCurrent(before);
     }
 
     private Disposable holdAndRegister(Function<WorkScope, Disposable> holdScope) {

@@ -1,6 +1,5 @@
 package io.redislock.spring.boot.internal.coroutine;
 
-import io.redislock.reactor.internal.work.ThreadMarkingElement;
 import java.util.function.Function;
 
 import io.redislock.reactor.RedisLock;
@@ -65,8 +64,7 @@ public final class LockedCoroutineRun extends AbstractCoroutineContextElement {
 
     /** The lock is not released until the coroutine has ended. */
     public Flux<Object> runInCallerContext(Function<CoroutineContext, Publisher<?>> coroutine) {
-        return CoroutineEndWatcher.runDeferringRelease(callerContext.plus(this).plus(ThreadMarkingElement.INSTANCE),
-                coroutine);
+        return CoroutineEndWatcher.runDeferringRelease(callerContext.plus(this), coroutine);
     }
 
     /**

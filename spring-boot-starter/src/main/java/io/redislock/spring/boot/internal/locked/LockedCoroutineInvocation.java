@@ -1,6 +1,6 @@
 package io.redislock.spring.boot.internal.locked;
 
-import io.redislock.reactor.internal.work.CoroutineResults;
+import io.redislock.reactor.internal.work.UnfinishedResults;
 import io.redislock.spring.boot.internal.advice.ContextAndCancellationBridge;
 import io.redislock.spring.boot.internal.coroutine.CoroutineInvocations;
 import io.redislock.spring.boot.internal.coroutine.FlowFluxConverter;
@@ -15,8 +15,10 @@ import kotlin.Unit;
 import kotlin.coroutines.Continuation;
 import kotlin.jvm.functions.Function1;
 import kotlinx.coroutines.CoroutineScopeKt;
+import kotlinx.coroutines.Deferred;
 import kotlinx.coroutines.flow.Flow;
 import kotlinx.coroutines.flow.FlowKt;
+import kotlinx.coroutines.future.FutureKt;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
@@ -27,6 +29,7 @@ import org.springframework.util.ClassUtils;
 import org.springframework.util.ReflectionUtils;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.util.context.ContextView;
 
 /**
  * An invocation of a {@link Locked} Kotlin method that suspends, returns a {@code Flow}, or both. The class is loaded
@@ -45,10 +48,19 @@ record LockedCoroutineInvocation(RepeatableInvocation invocation, LockedCoroutin
                         context, innermostInvocation.getMethod(), innermostInvocation.getThis(),
                         innermostInvocation.getArguments()));
                 return multiValue ? body : Mono.deferContextual(context ->
-                        Mono.fromDirect(body).doOnNext(value -> CoroutineResults.check(value, context)));
+                        Mono.fromDirect(body).doOnNext(value -> checkResult(value, context)));
             });
         });
         return multiValue ? result : result.singleOrEmpty();
+    }
+
+    private static void checkResult(Object result, ContextView work) {
+        if (result instanceof Deferred<?> deferred) {
+            deferred.start();
+            UnfinishedResults.checkResultOfCoroutine(FutureKt.asCompletableFuture(deferred), work);
+        } else {
+            UnfinishedResults.checkResultOfCoroutine(result, work);
+        }
     }
 
     /**
