@@ -323,7 +323,8 @@ public final class LockOptions {
      * other.
      *
      * <p>The lease must be at least as strong as this call asks for (kind, fencing, replicas), or the call fails at
-     * once with an {@link IllegalStateException}. Without this option a nested call waits like any other.
+     * once with an {@link IllegalStateException}. So does a call that is nested in 100 calls that have joined a lease.
+     * Without this option a nested call waits like any other.
      *
      * @return a changed copy
      */

@@ -71,6 +71,11 @@ final class LockHandle implements RedisLock, UndecoratedGrantedLock {
     }
 
     @Override
+    public boolean hasJoined() {
+        return first != this;
+    }
+
+    @Override
     public Object issuer() {
         return held.leases();
     }

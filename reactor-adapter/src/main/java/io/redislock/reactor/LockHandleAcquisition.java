@@ -8,12 +8,14 @@ import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.thread.CallingThread;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.waiting.Waiter;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
 import io.redislock.reactor.internal.work.RequestWork;
 import io.redislock.reactor.internal.work.WorkScope;
+import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -29,6 +31,8 @@ import reactor.util.context.ContextView;
 record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus engine, ShutdownPhaseTracker shutdown,
         LockTable table, LockOptions options, Waiter waiter,
         @Nullable Scheduler scheduler) implements MonoDiscardOnCancel.Source<RedisLock> {
+
+    private static final int REENTRANT_CALLS_PER_STACK = 16;
 
     @Override
     public Mono<RedisLock> run() {
@@ -57,7 +61,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
             RedisLock joined = new ReentrantJoinAndDeadlockCheck(leaseServices, waiter.key(), options)
                     .joinEnclosingLease(enclosing, context);
             Mono<RedisLock> lock = joined == null ? borrowOrAcquire(multiKeyPart != null, context)
-                    : emitUnlessClosing(joined, nested, context);
+                    : onFreshStackIfDeep(emitUnlessClosing(joined, nested, context), enclosing, context);
             return nested ? lock : coordinateLeaderJob(lock, enclosing, multiKeyPart, context);
         });
     }
@@ -82,6 +86,16 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
             lease.renewWhileReachable(handle, oneOfSeveral);
             return handle;
         });
+    }
+
+    /**
+     * A reentrant call gets its lock at once, so its work starts on the stack of all the calls around it. That stack
+     * would overflow. A caller of {@code BlockingLocks} runs the work itself, after the acquisition has returned.
+     */
+    private Mono<RedisLock> onFreshStackIfDeep(Mono<RedisLock> joined, WorkScope enclosing, ContextView context) {
+        boolean deep = (enclosing.countReentrantCalls() + 1) % REENTRANT_CALLS_PER_STACK == 0;
+        return deep && !CallingThread.awaits(context)
+                ? engine.time().delayThenLeaveTimerThread(Duration.ZERO).then(joined) : joined;
     }
 
     /**

@@ -27,6 +27,9 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
 
     private static final AsyncLogger LOG = AsyncLogger.of(RedisLock.class);
 
+    /** A cancel, a result and a blocking call pass through all levels on one stack. */
+    private static final int MAX_DEPTH = 100;
+
     private static final String NO_UPGRADE_REASON =
             "holds its read lock, which cannot be upgraded: the writer would wait for"
             + " its own reader. Take the write lock first, or after the read lock is released";
@@ -34,7 +37,8 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
     /**
      * Returns a new handle for the enclosing lease, or {@code null} if this call has to acquire the key itself.
      *
-     * @throws IllegalStateException if the enclosing lease does not meet this call's options
+     * @throws IllegalStateException if the enclosing lease does not meet this call's options, or the call is nested too
+     *     deeply
      * @throws LockLostException if the lease that this call would join is lost
      */
     public @Nullable RedisLock joinEnclosingLease(WorkScope enclosing, ContextView context) {
@@ -57,6 +61,10 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
             LockLostException loss = grant.errorIfLost();
             if (loss != null) {
                 throw loss;
+            }
+            if (enclosing.countReentrantCalls() >= MAX_DEPTH) {
+                throw cannotAcquireError("is already nested in " + MAX_DEPTH + " reentrant calls, which is the limit. "
+                        + "Take the lock once, around the recursion");
             }
             UndecoratedGrantedLock joined = grant.join(context);
             if (joined != null) {

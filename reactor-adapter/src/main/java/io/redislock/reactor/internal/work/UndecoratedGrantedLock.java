@@ -19,6 +19,9 @@ public interface UndecoratedGrantedLock extends LockProtectingWork {
     /** Returns the options of the first acquisition. Those of later reentrant calls are ignored. */
     LockOptions options();
 
+    /** Whether this is the handle of a reentrant call, which has joined the lease. */
+    boolean hasJoined();
+
     /** Identifies the {@code ReactiveRedisLocks} that has granted this lock. */
     Object issuer();
 
