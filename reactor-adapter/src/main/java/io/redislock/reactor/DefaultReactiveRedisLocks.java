@@ -27,7 +27,9 @@ import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.OutageReporter;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.waiting.LockTable;
+import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
+import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import io.redislock.reactor.internal.work.RequestWork;
 import io.redislock.reactor.internal.work.ThreadLocalRestoringSubscriber;
 import java.security.SecureRandom;
@@ -68,7 +70,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
             LocksSettings settings) {
         this.store = store;
         this.time = TimeSource.of(clock);
-        this.closing = new ShutdownPhaseTracker(time);
+        this.closing = new ShutdownPhaseTracker(time, settings.drainsBareHandles());
         OutageReporter outages = OutageReporter.forLocks(time, key -> store.serverOf(lockKey(key)));
         LockListener listener = new SafeListener(settings.listeners(), outages);
         AdmissionControl admission = new AdmissionControl(store, settings.maxPending(), listener, time);
@@ -203,6 +205,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
             WorkCancelledByCloseWarning unfinished = new WorkCancelledByCloseWarning();
             table.inspect(unfinished::countIfFinishOnCancel, (first, callers) -> { });
             unfinished.logIfAnyCounted(drainTimeout);
+        } else {
+            holds.logStartOfDrain(drainTimeout);
         }
         table.dismiss();
     }
@@ -224,7 +228,9 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
             // An owned acquisition keeps its context, which an operator such as cache() would empty on a cancel.
             return acquisition(lockKey, options.aroundWork(), emptyWhenBusy).contextWrite(Function.identity());
         }
-        return acquisition(lockKey, options, emptyWhenBusy);
+        Mono<RedisLock> asRequested = acquisition(lockKey, options, emptyWhenBusy);
+        return CallContext.of(context).acquiringScope() != null ? asRequested
+                : ReactorUsingWhen.choose(() -> acquisition(lockKey, options.aroundWork(), emptyWhenBusy), asRequested);
     }
 
     private Mono<RedisLock> acquisition(LockKey lockKey, LockOptions options, boolean emptyWhenBusy) {

@@ -18,6 +18,7 @@ import java.time.Duration;
 import java.util.Optional;
 import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
@@ -29,6 +30,7 @@ final class LockHandle implements RedisLock, UndecoratedGrantedLock {
     private final ReentrantHolders.Holder holder;
     /** The handle that acquired the lease, which is renewed only while that one is reachable. */
     private final LockHandle first;
+    private volatile @Nullable Disposable afterRelease;
 
     LockHandle(HeldLease held) {
         this(held, held.holders().firstHolder(), null);
@@ -53,6 +55,10 @@ final class LockHandle implements RedisLock, UndecoratedGrantedLock {
     @Override
     public void onUsed() {
         held.onUsed();
+    }
+
+    void disposeAfterRelease(Disposable disposable) {
+        afterRelease = disposable;
     }
 
     /** Releases a lock whose subscriber was cancelled. */
@@ -146,9 +152,11 @@ final class LockHandle implements RedisLock, UndecoratedGrantedLock {
 
     @Override
     public Mono<Boolean> release() {
-        return holder.delayDrainIfLeaderJob(held.signals()
+        Mono<Boolean> release = holder.delayDrainIfLeaderJob(held.signals()
                 .publishReleaseOnScheduler(new SubscribedFirst<>(this::releaseStep)
                 .map(outcome -> outcome == Outcome.DELETED && (hasLeft() || !held.isRevoked()))));
+        Disposable after = afterRelease;
+        return after == null ? release : release.doFinally(end -> after.dispose());
     }
 
     private SubscribedFirst.Step<Outcome> releaseStep(ContextView context) {

@@ -13,6 +13,7 @@ import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.waiting.Waiter;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
+import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import io.redislock.reactor.internal.work.RequestWork;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
@@ -146,13 +147,25 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
         WorkScope scope = CallContext.of(context).acquiringScope();
         if (scope == null) {
             ((LockHandle) lock).onUsed();
-            RequestWork request = RequestWork.of(context);
-            if (request != null) {
-                request.markBegun();
-            }
+            joinRequest((LockHandle) lock, context);
             return;
         }
         scope.addGrant((LockHandle) lock, scheduler);
+    }
+
+    /** A handle has no {@code WorkProtocol} to do this. */
+    private void joinRequest(LockHandle lock, ContextView context) {
+        RequestWork request = RequestWork.of(context);
+        if (request == null) {
+            return;
+        }
+        ReactorUsingWhen owner = ReactorUsingWhen.of(context);
+        if (owner == null) {
+            request.markBegun();
+        } else {
+            lock.disposeAfterRelease(request.track(lock.key(), lock.options().expiry(), engine.time(),
+                    owner == ReactorUsingWhen.MONO && !options.isStopOnCancel(), null));
+        }
     }
 
     @Override

@@ -13,6 +13,7 @@ import io.redislock.internal.protocol.HolderNote;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.LockScript;
 import io.redislock.internal.protocol.OwnerTokens;
+import io.redislock.reactor.internal.holding.DefaultDrainTimeoutLimit;
 import io.redislock.reactor.internal.inspection.DefaultInstanceName;
 import io.redislock.reactor.internal.lettuce.ApplicationRedisClientSource;
 import io.redislock.reactor.internal.lettuce.EvictionPolicyCheck;
@@ -45,7 +46,8 @@ import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 
 /** Collects the settings and connects. */
-final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedisClientSource.ClientSourceSetter {
+final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedisClientSource.ClientSourceSetter,
+        DefaultDrainTimeoutLimit {
 
     /** How long a majority of servers may take to connect, unless the command timeout is longer. */
     private static final Duration CONNECTING = Duration.ofSeconds(15);
@@ -60,7 +62,8 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedis
     private final List<LockListener> listeners = new ArrayList<>();
     private @Nullable Integer maxPending;
     private @Nullable String instanceName;
-    private Duration drainTimeout = Duration.ZERO;
+    private @Nullable Duration drainTimeout;
+    private Duration defaultDrainTimeout = LocksSettings.DEFAULT_DRAIN_TIMEOUT;
     private Duration closeTimeout = LocksSettings.DEFAULT_CLOSE_TIMEOUT;
     private Duration fencingRetention = LocksSettings.DEFAULT_FENCING_RETENTION;
     private @Nullable Scheduler scheduler;
@@ -163,6 +166,12 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedis
     }
 
     @Override
+    public void limitDefaultDrainTimeout(Duration longest) {
+        defaultDrainTimeout = longest.isNegative() ? Duration.ZERO
+                : Collections.min(List.of(defaultDrainTimeout, longest));
+    }
+
+    @Override
     public ReactiveRedisLocks.Builder maxPending(int maxPending) {
         if (maxPending < 1) {
             throw new IllegalArgumentException("maxPending must be positive: " + maxPending);
@@ -208,6 +217,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedis
         settings.maxPending = maxPending;
         settings.instanceName = instanceName;
         settings.drainTimeout = drainTimeout;
+        settings.defaultDrainTimeout = defaultDrainTimeout;
         settings.closeTimeout = closeTimeout;
         settings.fencingRetention = fencingRetention;
         settings.scheduler = scheduler;
@@ -275,8 +285,8 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedis
     }
 
     LocksSettings settings() {
-        return new LocksSettings(keyPrefix, defaults, listeners, scheduler, fencingRetention, drainTimeout,
-                closeTimeout, maxPending, instanceName == null ? DefaultInstanceName.forApplication(null)
-                        : instanceName);
+        return new LocksSettings(keyPrefix, defaults, listeners, scheduler, fencingRetention,
+                drainTimeout == null ? defaultDrainTimeout : drainTimeout, drainTimeout != null, closeTimeout,
+                maxPending, instanceName == null ? DefaultInstanceName.forApplication(null) : instanceName);
     }
 }

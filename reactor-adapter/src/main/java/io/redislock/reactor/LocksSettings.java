@@ -12,12 +12,13 @@ import reactor.util.Loggers;
 /**
  * The builder's settings, except those for connecting to Redis.
  *
+ * @param drainsBareHandles whether the drain also waits for handles whose use the library cannot see
  * @param maxPending how many calls may wait for a lock or for Redis at a time, or {@code null} to derive that limit
  *     from the heap
  */
 record LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> listeners,
-        @Nullable Scheduler scheduler, Duration fencingRetention, Duration drainTimeout, Duration closeTimeout,
-        @Nullable Integer maxPending, String instanceName) {
+        @Nullable Scheduler scheduler, Duration fencingRetention, Duration drainTimeout, boolean drainsBareHandles,
+        Duration closeTimeout, @Nullable Integer maxPending, String instanceName) {
 
     /**
      * How long Redis keeps a key's last fencing token. A new token normally comes from Redis's clock, which can be
@@ -25,6 +26,8 @@ record LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> 
      * gives the clock time to catch up.
      */
     static final Duration DEFAULT_FENCING_RETENTION = Duration.ofHours(24);
+    /** With the close timeout, it fits into the 30 seconds that Kubernetes allows by default. */
+    static final Duration DEFAULT_DRAIN_TIMEOUT = Duration.ofSeconds(20);
     static final Duration DEFAULT_CLOSE_TIMEOUT = Duration.ofSeconds(5);
 
     LocksSettings {
@@ -41,7 +44,7 @@ record LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> 
     }
 
     LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> listeners, @Nullable Scheduler scheduler) {
-        this(keyPrefix, defaults, listeners, scheduler, DEFAULT_FENCING_RETENTION, Duration.ZERO, DEFAULT_CLOSE_TIMEOUT,
-                null, "in-memory");
+        this(keyPrefix, defaults, listeners, scheduler, DEFAULT_FENCING_RETENTION, Duration.ZERO, false,
+                DEFAULT_CLOSE_TIMEOUT, null, "in-memory");
     }
 }

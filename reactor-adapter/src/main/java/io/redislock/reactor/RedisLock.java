@@ -48,8 +48,8 @@ public interface RedisLock {
 
     /**
      * Runs work under the lock that any acquisition emits, and releases it on completion, error or cancellation. Unlike
-     * {@code Mono.usingWhen}, it is safe with any operator after {@code acquire}, renews the lease, and cancels the
-     * work when the lock is lost.
+     * {@code Mono.usingWhen}, it is safe with any operator after {@code acquire}, and cancels the work when the lock is
+     * lost.
      *
      * <pre>{@code
      * Mono<Receipt> receipt = RedisLock.usingWhen(

@@ -254,7 +254,7 @@ class ArgumentsTest {
 
     private static RedisLock lock() {
         LeaseClock clock = LeaseClock.system();
-        ShutdownPhaseTracker closing = new ShutdownPhaseTracker(TimeSource.SYSTEM);
+        ShutdownPhaseTracker closing = new ShutdownPhaseTracker(TimeSource.SYSTEM, true);
         OutageReporter outages = OutageReporter.forLocks(TimeSource.SYSTEM, key -> key);
         CallbackThreadChooser signals =
                 new CallbackThreadChooser(TimeSource.of(clock), null, new SafeListener(List.of(), outages), outages,

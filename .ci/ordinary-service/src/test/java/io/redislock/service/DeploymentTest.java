@@ -24,7 +24,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 
 /**
  * A deployment ends an instance that has its cache on a Redis that evicts, and its locks on another. A payment whose
- * client has given up and the guide's cron jobs are running, so only the drain timeout lets them finish. The
+ * client has given up and the guide's cron jobs are running, so only the default drain lets them finish. The
  * payment is waiting for its provider's HTTP response, which arrives while the locks drain.
  */
 @EnabledIf("isChosen")

@@ -138,7 +138,7 @@ class LeaderShutdownTest {
             virtual.pass(Duration.ofSeconds(5));
 
             assertThat(log.naming("idle")).isEmpty();
-            assertThat(log.naming("busy")).singleElement().asString().contains("WARN", "CLOSED");
+            assertThat(log.with("WARN")).singleElement().asString().contains("\"busy\"", "CLOSED");
         }
     }
 

@@ -209,8 +209,13 @@ public final class LocksFixture implements BeforeAllCallback, AfterEachCallback,
     }
 
     private ReactiveRedisLocks.Builder builder() {
-        return clusterClient == null
-                ? ReactiveRedisLocks.builder(client) : ReactiveRedisLocks.builder(clusterClient);
+        return withoutDrain(clusterClient == null
+                ? ReactiveRedisLocks.builder(client) : ReactiveRedisLocks.builder(clusterClient));
+    }
+
+    /** Tests leave endless work behind. */
+    private static ReactiveRedisLocks.Builder withoutDrain(ReactiveRedisLocks.Builder builder) {
+        return builder.drainTimeout(Duration.ZERO);
     }
 
     /** Writes on the same client. */
@@ -228,7 +233,7 @@ public final class LocksFixture implements BeforeAllCallback, AfterEachCallback,
      * otherwise a busy attempt could be followed by an additional one.
      */
     public ReactiveRedisLocks locks(RedisClient onClient, UnaryOperator<ReactiveRedisLocks.Builder> configuration) {
-        return locks(ReactiveRedisLocks.builder(onClient), configuration);
+        return locks(withoutDrain(ReactiveRedisLocks.builder(onClient)), configuration);
     }
 
     private ReactiveRedisLocks locks(ReactiveRedisLocks.Builder builder,
@@ -241,8 +246,8 @@ public final class LocksFixture implements BeforeAllCallback, AfterEachCallback,
 
     /** Locks on an event loop that has seen no key yet, so that the signals of a single key stay on it. */
     public ReactiveRedisLocks locksOnAFreshLoop() {
-        ReactiveRedisLocks made =
-                ReactiveRedisLocks.builder(client(server.uri(), ClientOptions.create())).defaults(PATIENT).build();
+        ReactiveRedisLocks made = withoutDrain(ReactiveRedisLocks.builder(client(server.uri(), ClientOptions.create())))
+                .defaults(PATIENT).build();
         afterEach.push(() -> made.close().block(Await.PATIENCE));
         return made;
     }

@@ -43,7 +43,7 @@ class CloseAtScaleTest {
         RedisClient client = FIXTURE.client(FIXTURE.server().uri(), ClientOptions.create());
         EventLog events = new EventLog();
         ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client).listener(events).closeTimeout(Await.PATIENCE)
-                .build();
+                .drainTimeout(Duration.ZERO).build();
         assertThat(FIXTURE.otherConnections()).isEqualTo(1);
         List<RedisLock> held = Flux.range(0, MANY / 2).flatMap(i -> locks.acquire("held:" + i, HELD)).collectList()
                 .block(Await.PATIENCE);

@@ -63,12 +63,14 @@ class DrainTest {
     void drainSaysOnceThatItWaitsForWork() {
         try (LoggedLines log = new LoggedLines()) {
             locks.withLock("a", a -> Mono.never()).toFuture();
+            virtual.pass(Duration.ofSeconds(1));
             locks.withLock("b", b -> Mono.never()).toFuture();
 
             locks.close().subscribe();
             locks.close().subscribe();
 
-            assertThat(log.with(WAITING_NOTICE)).singleElement().asString().contains("INFO", "300000 ms");
+            assertThat(log.with(WAITING_NOTICE)).singleElement().asString()
+                    .contains("INFO", "300000 ms", "\"a\" and 1 more");
         }
     }
 
@@ -84,6 +86,36 @@ class DrainTest {
 
             assertThat(log.with(WAITING_NOTICE)).isEmpty();
         }
+    }
+
+    @Test
+    void workHasTwentySecondsByDefault() {
+        ReactiveRedisLocks plain = virtual.configured(builder -> { });
+        CompletableFuture<Long> job = plain.withLock("job", lock -> Mono.delay(Duration.ofSeconds(19))).toFuture();
+        CompletableFuture<?> endless = plain.withLock("endless", lock -> Mono.never()).toFuture();
+        CompletableFuture<Void> closed = plain.close().toFuture();
+
+        virtual.pass(Duration.ofSeconds(19));
+        assertThat(job).isCompleted();
+        assertThat(closed).isNotDone();
+        virtual.pass(Duration.ofSeconds(1));
+
+        assertThat(endless).isCompletedExceptionally();
+        assertThat(closed).isCompleted();
+    }
+
+    @Test
+    void neitherALeaderNorABareHandleDelaysClosingByDefault() {
+        ReactiveRedisLocks plain = virtual.configured(builder -> { });
+        plain.whileLeader("leader", term -> Mono.never()).subscribe();
+        RedisLock handle = plain.acquire("handle", LockOptions.defaults().aroundWork()).block();
+
+        try (LoggedLines log = new LoggedLines()) {
+            assertThat(plain.close().toFuture()).isCompleted();
+            assertThat(log.with(WAITING_NOTICE)).isEmpty();
+        }
+        assertThat(handle.loss()).hasValue(LockLoss.CLOSED);
+        assertThat(virtual.store.value("handle")).isEmpty();
     }
 
     @Test

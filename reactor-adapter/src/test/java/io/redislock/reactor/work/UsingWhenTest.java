@@ -68,12 +68,11 @@ class UsingWhenTest {
     }
 
     @Test
-    void theSameAcquisitionIsNotRenewedUnderReactorsOperator() {
-        CompletableFuture<LockLoss> loss = Mono.usingWhen(both, RedisLock::lost, RedisLock::release).toFuture();
+    void reactorsOperatorReleasesOnlyTheLockThatIsEmitted() {
+        assertThat(Mono.usingWhen(both, lock -> Mono.empty(), RedisLock::release).toFuture()).isCompleted();
 
-        on.pass(MINUTE);
-
-        assertThat(loss).isCompletedWithValue(LockLoss.EXPIRED);
+        assertThat(on.store.value("a")).isPresent();
+        assertThat(on.store.value("b")).isEmpty();
     }
 
     @ParameterizedTest

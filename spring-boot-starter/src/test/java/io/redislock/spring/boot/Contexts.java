@@ -23,6 +23,8 @@ public final class Contexts {
             "org.springframework.boot.autoconfigure.data.redis.RedisReactiveAutoConfiguration",
             "org.springframework.boot.autoconfigure.ssl.SslAutoConfiguration");
 
+    private static final String NO_DRAIN = "redislock.drain-timeout=0s";
+
     private Contexts() {
     }
 
@@ -31,15 +33,20 @@ public final class Contexts {
         return new ApplicationContextRunner().withConfiguration(AutoConfigurations.of(configurations()));
     }
 
-    /** On this server, which a busy machine may keep from answering within the usual time. */
+    /** Without a drain, because tests leave endless work behind. */
     public static ApplicationContextRunner on(RedisServer redis) {
+        return withDefaultDrain(redis).withPropertyValues(NO_DRAIN);
+    }
+
+    /** On this server, which a busy machine may keep from answering within the usual time. */
+    public static ApplicationContextRunner withDefaultDrain(RedisServer redis) {
         return runner().withPropertyValues(propertiesFor(redis));
     }
 
     /** Like {@link #on}, for a context that several tests share. The caller closes it. */
     public static ConfigurableApplicationContext start(RedisServer redis, Class<?> beans, String... properties) {
         AnnotationConfigApplicationContext context = new AnnotationConfigApplicationContext();
-        TestPropertyValues.of(propertiesFor(redis)).and(properties).applyTo(context);
+        TestPropertyValues.of(propertiesFor(redis)).and(NO_DRAIN).and(properties).applyTo(context);
         context.register(beans);
         context.register(Configurations.getClasses(AutoConfigurations.of(configurations())));
         context.refresh();

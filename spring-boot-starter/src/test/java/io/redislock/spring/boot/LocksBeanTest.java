@@ -62,15 +62,16 @@ class LocksBeanTest {
 
     @ParameterizedTest
     @CsvSource({
-        "redislock.fail-fast=true, PT0S, false",
-        "redislock.drain-timeout=20s, PT20S, false",
+        "redislock.fail-fast=true, PT20S, false",
+        "redislock.drain-timeout=0s, PT0S, false",
         "spring.task.scheduling.shutdown.await-termination=true, PT30S, false",
-        "redislock.finish-methods-on-cancel=true, PT0S, true"
+        "redislock.finish-methods-on-cancel=true, PT20S, true"
     })
     void startSaysWhetherWorkMayFinish(String property, String drainTimeout, boolean finishing, CapturedOutput log) {
         String expected = "drainTimeout=" + drainTimeout + "], finish-methods-on-cancel=" + finishing;
-        runner.withPropertyValues(property).run(context -> Await.until("it is logged", () -> log.getOut().lines()
-                .anyMatch(line -> line.contains("Locks are ready") && line.contains(expected))));
+        Contexts.withDefaultDrain(RedisServer.shared()).withPropertyValues(property)
+                .run(context -> Await.until("it is logged", () -> log.getOut().lines()
+                        .anyMatch(line -> line.contains("Locks are ready") && line.contains(expected))));
     }
 
     @Test

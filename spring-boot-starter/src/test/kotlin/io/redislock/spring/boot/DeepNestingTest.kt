@@ -73,9 +73,11 @@ internal class DeepNestingTest {
     @ParameterizedTest
     @MethodSource("forms")
     fun deeperCallFailsAtOnce(form: String) {
-        assertThat(nest(form, 2 + LIMIT, Mono.just("done")).toFuture()).failsWithin(Await.PATIENCE)
-            .withThrowableThat().havingCause().isInstanceOf(IllegalStateException::class.java)
-            .withMessageContaining("$LIMIT reentrant calls")
+        for (calls in listOf(2 * LIMIT, 2 + LIMIT)) {
+            assertThat(nest(form, calls, Mono.just("done")).toFuture()).failsWithin(Await.PATIENCE)
+                .withThrowableThat().havingCause().isInstanceOf(IllegalStateException::class.java)
+                .withMessageContaining("$LIMIT reentrant calls")
+        }
     }
 
     @ParameterizedTest

@@ -24,7 +24,7 @@ import reactor.core.scheduler.Schedulers;
 final class PausedWorker {
 
     private static final Duration LONGEST = Duration.ofSeconds(40);
-    private static final LockOptions SHORT = LockOptions.defaults().expiry(Duration.ofSeconds(2)).fenced();
+    private static final LockOptions SHORT = LockOptions.defaults().expiry(Duration.ofSeconds(2)).noRenewal().fenced();
 
     private PausedWorker() {
     }

@@ -20,7 +20,7 @@ final class ExtendingUse {
 
     Mono<Void> chapter() {
         // snippet: extend
-        LockOptions tenSeconds = locks.defaults().expiry(Duration.ofSeconds(10));
+        LockOptions tenSeconds = locks.defaults().expiry(Duration.ofSeconds(10)).noRenewal();
 
         Mono<String> outcome = Mono.usingWhen(
                         locks.acquire("long-task", tenSeconds),

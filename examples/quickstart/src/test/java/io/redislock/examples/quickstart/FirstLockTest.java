@@ -6,7 +6,6 @@ import io.lettuce.core.RedisClient;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
-import java.time.Duration;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;
 
@@ -27,7 +26,7 @@ class FirstLockTest {
             // snippet: first
             RedisClient client = RedisClient.create(redisUri); // redis://localhost:6379
             ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client)
-                    .keyPrefix("lock:").drainTimeout(Duration.ofSeconds(20)).build();
+                    .keyPrefix("lock:").build();
 
             Mono<Receipt> receipt =
                     locks.withLock("order:123", locks.defaults().finishOnCancel(), lock -> charge(order));

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockLoss;
 import io.redislock.reactor.internal.work.ActivityAwaitedAfterCancel;
 import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -26,7 +27,7 @@ import reactor.util.context.ContextView;
  * result, which the application cannot release before it has received it.
  *
  * <p>This object also delays closing until the lease is released, or is lost and its work has stopped. The drain does
- * not wait for a lease that only {@code whileLeader} uses, because a leader normally runs until it is cancelled.
+ * not wait for a lease that only leaders use, nor by default for one that only bare handles use.
  *
  * <p>No application code runs under this object's monitor.
  */
@@ -63,8 +64,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     }
 
     void recordFirstHolderWork(ContextView acquisition) {
-        firstHolder.work = CallContext.of(acquisition).acquiringScope();
-        if (firstHolder.isLeaderTerm()) {
+        firstHolder.recordWork(acquisition);
+        if (!firstHolder.isAwaitedByDrain()) {
             updateDrainBlocker();
         }
     }
@@ -112,6 +113,10 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         return firstHolder.isLeaderTerm() && !hasOpenHolderMatching(holder -> !holder.isLeaderTerm());
     }
 
+    public boolean isAwaitedByDrain() {
+        return firstHolder.isAwaitedByDrain() || hasOpenHolderMatching(Holder::isAwaitedByDrain);
+    }
+
     void stopDelayingShutdown() {
         markDone();
         updateDrainBlocker();
@@ -120,7 +125,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     private void updateDrainBlocker() {
         ShutdownPhaseTracker.PendingOperation ended;
         synchronized (this) {
-            if (!isDone() && !isHeldOnlyForLeadership()) {
+            if (!isDone() && isAwaitedByDrain()) {
                 drainBlocker = drainBlocker == null ? shutdown.delayDrain() : drainBlocker;
                 return;
             }
@@ -156,6 +161,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         private volatile HolderExitStatus state = HolderExitStatus.OPEN;
         /** A plain {@code acquire} has no work. */
         private volatile @Nullable WorkScope work;
+        private volatile boolean bare;
         private volatile boolean revoked;
         /**
          * Whether a leader's work made this call. It need not be volatile, because it is set before the lock is
@@ -168,7 +174,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         /** Returns {@code null} if this holder has already ended. */
         public @Nullable Holder addNestedHolder(ContextView acquisition) {
             Holder nested = new Holder();
-            nested.work = CallContext.of(acquisition).acquiringScope();
+            nested.recordWork(acquisition);
             nested.leftSignal = Sinks.empty();
             synchronized (ReentrantHolders.this) {
                 if (!isOpen()) {
@@ -241,6 +247,15 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
 
         public boolean isOpen() {
             return state == HolderExitStatus.OPEN;
+        }
+
+        private void recordWork(ContextView acquisition) {
+            work = CallContext.of(acquisition).acquiringScope();
+            bare = work == null && ReactorUsingWhen.of(acquisition) == null;
+        }
+
+        private boolean isAwaitedByDrain() {
+            return bare ? shutdown.drainsBareHandles() : !isLeaderTerm();
         }
 
         private boolean hasRunningWork() {

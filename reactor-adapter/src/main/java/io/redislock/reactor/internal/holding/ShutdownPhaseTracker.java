@@ -2,7 +2,6 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.reactor.internal.operator.MonoLosslessPublishOn;
 import io.redislock.reactor.internal.store.StoreFailure;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
@@ -17,16 +16,16 @@ import reactor.core.publisher.Sinks;
  * <ol>
  *   <li><i>Open.</i> Calls are accepted.
  *   <li><i>Draining.</i> Only nested calls may acquire locks. The phase ends when all locks are released, or at the
- *       drain timeout. It does not wait for a leader's lock, because a leader's work does not end by itself.
+ *       drain timeout. It does not wait for a leader's lock, because a leader's work does not end by itself. It
+ *       waits for a bare handle only if the application has set that timeout, because the handle may be abandoned.
  *   <li><i>Closed.</i> All new calls fail. The phase ends when no operation is under way, or at the close timeout.
  *   <li><i>Terminated.</i> Nothing is waited for or retried any longer.
  * </ol>
  */
 public final class ShutdownPhaseTracker {
 
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
-
     private final TimeSource time;
+    private final boolean drainsBareHandles;
     private final PendingCounter drainBlockers = new PendingCounter();
     private final PendingCounter closeBlockers = new PendingCounter();
     private final Sinks.Empty<Void> termination = Sinks.empty();
@@ -34,8 +33,13 @@ public final class ShutdownPhaseTracker {
     private volatile boolean closed;
     private volatile boolean terminated;
 
-    public ShutdownPhaseTracker(TimeSource time) {
+    public ShutdownPhaseTracker(TimeSource time, boolean drainsBareHandles) {
         this.time = time;
+        this.drainsBareHandles = drainsBareHandles;
+    }
+
+    boolean drainsBareHandles() {
+        return drainsBareHandles;
     }
 
     public PendingOperation delayClose() {
@@ -92,9 +96,6 @@ public final class ShutdownPhaseTracker {
         Mono<Void> drained = drainTimeout.isZero() ? Mono.empty() : Mono.defer(() -> {
             draining = true;
             onPhaseStart.run();
-            if (drainBlockers.hasOperations()) {
-                LOG.info("Closing waits up to {} ms for work that still holds a lock", drainTimeout.toMillis());
-            }
             return drainBlockers.awaitZero(drainTimeout);
         });
         return drained.then(Mono.defer(() -> {
@@ -150,11 +151,6 @@ public final class ShutdownPhaseTracker {
         /** Counts one extra until {@link #awaitZero}, so that it cannot reach zero before closing has begun to wait. */
         private final AtomicInteger pending = new AtomicInteger(1);
         private final Sinks.Empty<Void> reachedZero = Sinks.empty();
-
-        /** Valid only before {@link #awaitZero}. */
-        boolean hasOperations() {
-            return pending.get() > 1;
-        }
 
         void decrement() {
             if (pending.decrementAndGet() == 0) {

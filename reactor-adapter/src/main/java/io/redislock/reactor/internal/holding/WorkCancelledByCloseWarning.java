@@ -6,7 +6,7 @@ import java.time.Duration;
 
 /**
  * Logs one warning if closing cancels work that has the option {@code finishOnCancel}. Users expect such work to
- * finish, but closing cancels all work after {@code drainTimeout}, which is zero by default.
+ * finish, but closing cancels all work after {@code drainTimeout}.
  */
 public final class WorkCancelledByCloseWarning {
 

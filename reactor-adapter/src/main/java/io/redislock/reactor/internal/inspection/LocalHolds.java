@@ -4,8 +4,10 @@ import io.redislock.HoldAgeListener;
 import io.redislock.LocalHold;
 import io.redislock.LockListener;
 import io.redislock.internal.protocol.LockKey;
+import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.operator.Steps;
+import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.work.ActivityAwaitedAfterCancel;
 import java.time.Duration;
@@ -25,6 +27,8 @@ public final class LocalHolds {
      * locks that a drain waits for, the consumer gets the key of the oldest.
      */
     public static final String ON_WORK_TO_DRAIN = LocalHolds.class.getName() + ".onWorkToDrain";
+
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final LockTable table;
 
@@ -50,6 +54,14 @@ public final class LocalHolds {
         closer.<Consumer<String>>getOrEmpty(ON_WORK_TO_DRAIN).ifPresent(consumer -> heldLeases()
                 .filter(held -> !held.holders().isHeldOnlyForLeadership())
                 .max(Comparator.comparing(HeldLease::heldDuration)).map(HeldLease::key).ifPresent(consumer));
+    }
+
+    public void logStartOfDrain(Duration timeout) {
+        List<HeldLease> awaited = heldLeases().filter(held -> held.holders().isAwaitedByDrain()).toList();
+        awaited.stream().max(Comparator.comparing(HeldLease::heldDuration)).ifPresent(oldest ->
+                LOG.info("Closing waits up to {} ms for the work under the lock {}{}", timeout.toMillis(),
+                        WireText.shown(oldest.key()),
+                        awaited.size() == 1 ? "" : " and " + (awaited.size() - 1) + " more"));
     }
 
     /** Returns whether any lease on the key was revoked. One that was revoked earlier and is still held counts too. */

@@ -19,6 +19,7 @@ import reactor.util.context.ContextView;
  * <li>{@link WorkTracker} is set by the starter for a transaction or a suspending {@code @Locked} function.
  * <li>{@code UsingWhenLocksToRelease} is set by {@code RedisLock.usingWhen} for its acquisition. It records each
  *     acquired lock, so that one that an operator such as {@code filter} discards is released too.
+ * <li>{@link ReactorUsingWhen} is set by the engine for an acquisition that is the resource of that operator.
  * <li>{@link WorkEnd} is set by {@code withLock} for its release. It says that the work has succeeded, so the lease may
  *     be handed off.
  * <li>{@link BlockingWorkThreadMarker} is set by {@link ThreadLocalRestoringSubscriber} for a call from a blocking

@@ -148,7 +148,7 @@ class HolderReleaseTest {
             return method.getName().equals("isAwaited");
         });
         TimeSource time = TimeSource.of(clock);
-        ShutdownPhaseTracker shutdown = new ShutdownPhaseTracker(time);
+        ShutdownPhaseTracker shutdown = new ShutdownPhaseTracker(time, true);
         EventLog listener = new EventLog();
         CallbackThreadChooser signals = new CallbackThreadChooser(time, null, listener,
                 OutageReporter.forLocks(time, key -> key), shutdown, new AdmissionControl(store, null, listener, time));

@@ -78,7 +78,8 @@ class ReentrantHoldersLincheckTest {
     @Test
     void onlyTheLastHolderReleasesTheKey() {
         explore(() -> {
-            ReentrantHolders.Holder first = new ReentrantHolders(new ShutdownPhaseTracker(STOPPED_TIME)).firstHolder();
+            ReentrantHolders.Holder first =
+                    new ReentrantHolders(new ShutdownPhaseTracker(STOPPED_TIME, true)).firstHolder();
             AtomicInteger releases = new AtomicInteger();
             Runnable nestedCall = () -> {
                 ReentrantHolders.Holder joined = first.addNestedHolder(Context.empty());
@@ -97,7 +98,7 @@ class ReentrantHoldersLincheckTest {
     @Test
     void lostLeaseIsReleasedAfterAllWorkDespiteABareHandle() {
         explore(() -> {
-            ReentrantHolders holders = new ReentrantHolders(new ShutdownPhaseTracker(STOPPED_TIME));
+            ReentrantHolders holders = new ReentrantHolders(new ShutdownPhaseTracker(STOPPED_TIME, true));
             WorkScope outer = new WorkScope(Context.empty());
             WorkScope inner = new WorkScope(Context.empty());
             holders.recordFirstHolderWork(outer.contextForAcquisition(Context.empty()));
@@ -123,7 +124,7 @@ class ReentrantHoldersLincheckTest {
     @Test
     void drainRejectsOrAwaitsEachJobOnALeadersLease() {
         explore(() -> {
-            ShutdownPhaseTracker shutdown = new ShutdownPhaseTracker(STOPPED_TIME);
+            ShutdownPhaseTracker shutdown = new ShutdownPhaseTracker(STOPPED_TIME, true);
             ReentrantHolders holders = new ReentrantHolders(shutdown);
             WorkScope term = new WorkScope(Context.empty());
             term.markAsLeaderTerm();

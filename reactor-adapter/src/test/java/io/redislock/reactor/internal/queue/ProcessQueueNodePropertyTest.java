@@ -38,7 +38,7 @@ class ProcessQueueNodePropertyTest implements ProcessQueueStore {
     void exactlyTheEarliestBecomesFirst() {
         Random random = new Random(1);
         TimeSource virtual = TimeSource.of(LeaseClock.system());
-        ShutdownPhaseTracker shutdown = new ShutdownPhaseTracker(virtual);
+        ShutdownPhaseTracker shutdown = new ShutdownPhaseTracker(virtual, true);
         CrossProcessQueueManager queues = new CrossProcessQueueManager(null, shutdown, virtual);
         for (int step = 0; step < 20_000; step++) {
             int event = random.nextInt(12);

@@ -63,7 +63,7 @@ class UnreportedDepartureTest implements ProcessQueueStore {
     @ValueSource(booleans = {false, true})
     void nodeAdvancesWhenItsOwnProcessLeavesLate(boolean oldestLeavesFirst) {
         CrossProcessQueueManager queues =
-                new CrossProcessQueueManager(withQueue(servers.get(0)), new ShutdownPhaseTracker(time), time);
+                new CrossProcessQueueManager(withQueue(servers.get(0)), new ShutdownPhaseTracker(time, true), time);
         List<ProcessQueueNode> nodes = Stream.generate(() ->
                 queues.newNode(KEY, 0, Context.empty(), queues.takeContentionState(KEY, 0), () -> { }))
                 .limit(3).toList();

@@ -197,7 +197,7 @@ class FactoryRestartTest {
 
     @Test
     void aFactoryThatIsStoppedBeforeTheContextClosesLeavesNoErrors(CapturedOutput output) {
-        standalone.withPropertyValues("redislock.close-timeout=200ms").run(context -> {
+        standalone.withPropertyValues("redislock.drain-timeout=0s", "redislock.close-timeout=200ms").run(context -> {
             ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);
             locks.withLock("held", PATIENT, lock -> Mono.never()).onErrorComplete().subscribe();
             await().atMost(Await.PATIENCE).until(() -> !locks.holds().isEmpty());

@@ -24,7 +24,7 @@ class Bookings {
         this.billing = billing;
     }
 
-    @Locked(value = "'room:' + #room", finishOnCancel = true)
+    @Locked("'room:' + #room")
     @Transactional(rollbackFor = Exception.class)
     public Mono<Boolean> book(String room, LocalDate from, LocalDate to) {
         Map<String, Object> stay = Map.of("room", room, "from", from, "to", to);

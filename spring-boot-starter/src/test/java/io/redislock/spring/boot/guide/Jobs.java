@@ -35,21 +35,21 @@ class Jobs {
 
     // Cron: every night at three.
     @Scheduled(cron = "0 0 3 * * *", zone = "UTC")
-    @Locked(value = "'invoices'", skipIfBusy = true, atLeast = "12h", finishOnCancel = true)
+    @Locked(value = "'invoices'", skipIfBusy = true, atLeast = "12h")
     public Mono<Void> invoices() {
         return tasks.sendInvoices();
     }
 
     // Fixed rate: five minutes from one start to the next.
     @Scheduled(fixedDelay = 1000)
-    @Locked(value = "'prices'", skipIfBusy = true, atLeast = "5m", finishOnCancel = true)
+    @Locked(value = "'prices'", skipIfBusy = true, atLeast = "5m")
     public Mono<Void> prices() {
         return tasks.importPrices();
     }
 
     // Fixed delay: five minutes from the end of one run to the next start.
     @Scheduled(fixedDelay = 1000)
-    @Locked(value = "'cleanup'", skipIfBusy = true, holdAfter = "5m", finishOnCancel = true)
+    @Locked(value = "'cleanup'", skipIfBusy = true, holdAfter = "5m")
     public Mono<Void> cleanup() {
         return tasks.cleanUp();
     }
@@ -57,7 +57,7 @@ class Jobs {
     // Blocking work, every night at four.
     @Scheduled(cron = "0 0 4 * * *", zone = "UTC")
     public Mono<Integer> archive() {
-        LockOptions once = locks.defaults().noWait().holdAtLeast(Duration.ofHours(12)).finishOnCancel();
+        LockOptions once = locks.defaults().noWait().holdAtLeast(Duration.ofHours(12));
         return Mono.defer(() -> {
             LocalDate today = LocalDate.now(ZoneOffset.UTC);
             return locks.withLockCallable("archive", once, lock -> tasks.archiveWithJdbc(today));

@@ -53,11 +53,14 @@ class ShutdownTest {
         "redislock.drain-timeout=1m, onComplete",
         AWAIT + "=true, onComplete",
         AWAIT + "=true redislock.drain-timeout=0s, cancel",
-        AWAIT + "=false, cancel"
+        AWAIT + "=false, onComplete",
+        "spring.lifecycle.timeout-per-shutdown-phase=100ms, cancel",
+        "spring.lifecycle.timeout-per-shutdown-phase=100ms redislock.drain-timeout=1m, onComplete"
     })
-    void scheduledJobFinishesOnlyIfItIsAwaited(String properties, String outcome) {
-        Job job = new Job(outcome.equals("cancel") ? Await.PATIENCE : Duration.ofMillis(300));
-        Contexts.on(RedisServer.shared()).withPropertyValues(prefix).withPropertyValues(properties.split(" "))
+    void scheduledJobFinishesUnlessTheDrainIsTooShort(String properties, String outcome) {
+        Job job = new Job(outcome.equals("cancel") ? Duration.ofSeconds(10) : Duration.ofMillis(300));
+        Contexts.withDefaultDrain(RedisServer.shared()).withPropertyValues(prefix)
+                .withPropertyValues(properties.split(" "))
                 .withConfiguration(AutoConfigurations.of(TaskSchedulingAutoConfiguration.class))
                 .withUserConfiguration(Scheduling.class).withBean(Job.class, () -> job)
                 .run(context -> assertThat(job.started).succeedsWithin(Await.PATIENCE));
@@ -143,6 +146,18 @@ class ShutdownTest {
 
             assertThat(leaderAndFollower).succeedsWithin(Await.PATIENCE);
         });
+    }
+
+    @Test
+    @ExtendWith(OutputCaptureExtension.class)
+    void bareHandleDoesNotDelayAShortenedDefault(CapturedOutput log) {
+        Contexts.withDefaultDrain(RedisServer.shared())
+                .withPropertyValues(prefix, "spring.lifecycle.timeout-per-shutdown-phase=9s").run(context -> {
+                    ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);
+                    assertThat(locks.acquire("handle").block(Await.PATIENCE)).isNotNull();
+                });
+
+        assertThat(FlushedLog.read(log)).contains("drainTimeout=PT9S").doesNotContain("Closing waits");
     }
 
     @Test

@@ -76,7 +76,7 @@ internal class DisconnectTest {
 
     fun singleResults() = listOf(
         "withLock", "withLocks", "withLockCallable", "usingWhen", "withLockAndAwait", "withLocksAndAwait",
-        "annotated", "annotatedKeys", "annotatedSuspending", "otherLocks",
+        "annotated", "annotatedKeys", "annotatedSuspending", "otherLocks", "monoUsingWhen",
     )
 
     @ParameterizedTest
@@ -115,7 +115,7 @@ internal class DisconnectTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = ["withLock", "withLockAndAwait", "annotatedSuspending", "finishOnCancel"])
+    @ValueSource(strings = ["withLock", "withLockAndAwait", "annotatedSuspending", "finishOnCancel", "monoUsingWhen"])
     fun stepsAfterTheWorkStillRun(form: String) {
         leave("POST /checkout/$form")
         finish()
@@ -137,7 +137,8 @@ internal class DisconnectTest {
             "GET /pay/annotated", "HEAD /pay/withLock", "GET /events/filter", "POST /pay/unlocked",
             "POST /pay/withLockMany", "POST /pay/withLockAsFlow", "POST /pay/annotatedFlux", "POST /pay/annotatedFlow",
             "POST /pay/annotatedBuffers", "POST /pay/stop", "POST /pay/stopUsingWhen", "POST /pay/stopAndAwait",
-            "POST /pay/stopAnnotated", "POST /timeout/withLock",
+            "POST /pay/stopAnnotated", "POST /timeout/withLock", "POST /pay/fluxUsingWhen", "POST /pay/handle",
+            "POST /pay/stopMonoUsingWhen",
         ],
     )
     fun otherWorkIsCancelledAtOnce(request: String) {

@@ -70,6 +70,7 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
         "withLocks" -> locks.withLocks(listOf(id, "$id:other")) { work }
         "withLockCallable" -> locks.withLockCallable(id) { checkNotNull(work.block()) }
         "usingWhen" -> RedisLock.usingWhen(locks.acquireOrFail(id)) { work }
+        "monoUsingWhen" -> Mono.usingWhen(locks.acquire(id), { work }, RedisLock::release)
         "withLockAndAwait" -> mono { locks.withLockAndAwait(id) { work.awaitSingle() } }
         "withLocksAndAwait" -> mono { locks.withLocksAndAwait(listOf(id, "$id:other")) { work.awaitSingle() } }
         "annotated" -> methods.single(id, work)
@@ -78,12 +79,15 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
         "otherLocks" -> otherLocks.withLock(id) { work }
         "finishOnCancel" -> locks.withLock(id, locks.defaults().finishOnCancel()) { work }
         "withLockMany" -> locks.withLockMany(id) { work }.last()
+        "fluxUsingWhen" -> Flux.usingWhen(locks.acquire(id), { work }, RedisLock::release).last()
+        "handle" -> locks.acquire(id).flatMap { lock -> work.doFinally { lock.release().subscribe() } }
         "withLockAsFlow" -> locks.withLockAsFlow(id) { work.asFlow() }.asFlux().last()
         "annotatedFlux" -> methods.flux(id, work).last()
         "annotatedFlow" -> methods.flow(id, work).asFlux().last()
         "annotatedBuffers" -> methods.buffers(id, work).thenReturn("read")
         "stop" -> locks.withLock(id, stopping) { work }
         "stopUsingWhen" -> RedisLock.usingWhen(locks.acquireOrFail(id, stopping)) { work }
+        "stopMonoUsingWhen" -> Mono.usingWhen(locks.acquire(id, stopping), { work }, RedisLock::release)
         "stopAndAwait" -> mono { locks.withLockAndAwait(id, stopping) { work.awaitSingle() } }
         "stopAnnotated" -> methods.stopping(id, work)
         "unlocked", "filter" -> work

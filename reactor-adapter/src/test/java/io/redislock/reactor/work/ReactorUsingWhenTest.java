@@ -1,0 +1,129 @@
+package io.redislock.reactor.work;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.micrometer.observation.ObservationRegistry;
+import io.redislock.LockOptions;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.micrometer.ObservedLocks;
+import io.redislock.reactor.support.LoggedLines;
+import io.redislock.reactor.support.VirtualLocks;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Hooks;
+import reactor.core.publisher.Mono;
+import reactor.util.retry.Retry;
+
+/** Reactor's own {@code usingWhen} around {@code acquire}, with no option set. */
+class ReactorUsingWhenTest {
+
+    private static final Duration STEP = Duration.ofSeconds(12);
+
+    private final VirtualLocks virtual = new VirtualLocks();
+    private final ReactiveRedisLocks locks = virtual.configured(builder -> { });
+
+    enum Resource {
+        PLAIN(locks -> locks.acquire("key")),
+        RETRIED(locks -> locks.acquireOrFail("key").retryWhen(Retry.backoff(3, STEP))),
+        TIMED(locks -> Mono.defer(() -> locks.acquire("key")).timeout(STEP)),
+        DECORATED(locks -> new ObservedLocks(locks, observations()).acquire("key")),
+        DEBUGGED(locks -> {
+            Hooks.onOperatorDebug();
+            return locks.acquire("key").switchIfEmpty(Mono.error(IllegalStateException::new));
+        });
+
+        private final Function<ReactiveRedisLocks, Mono<RedisLock>> acquisition;
+
+        Resource(Function<ReactiveRedisLocks, Mono<RedisLock>> acquisition) {
+            this.acquisition = acquisition;
+        }
+    }
+
+    @AfterEach
+    void close() {
+        Hooks.resetOnOperatorDebug();
+        locks.close().subscribe();
+        virtual.close();
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void monoKeepsItsLockBeyondTheExpiry(Resource resource) {
+        assertHeldThroughout(Mono.usingWhen(resource.acquisition.apply(locks), lock -> steps(lock).collectList(),
+                RedisLock::release));
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void fluxKeepsItsLockBeyondTheExpiry(Resource resource) {
+        assertHeldThroughout(Flux.usingWhen(resource.acquisition.apply(locks), this::steps, RedisLock::release)
+                .collectList());
+    }
+
+    @Test
+    void closingWaitsForTheWork() {
+        CompletableFuture<Boolean> held = Flux.usingWhen(locks.acquire("key"), lock -> steps(lock).take(1),
+                RedisLock::release).single().toFuture();
+        CompletableFuture<Void> closed = locks.close().toFuture();
+
+        virtual.pass(STEP);
+
+        assertThat(held).isCompletedWithValue(true);
+        assertThat(closed).isCompleted();
+    }
+
+    @Test
+    void withNoRenewalTheLeaseExpiresAndTheWarningSaysWhy() {
+        try (LoggedLines log = new LoggedLines()) {
+            CompletableFuture<List<Boolean>> held = Flux.usingWhen(
+                    locks.acquire("key", LockOptions.defaults().noRenewal()), this::steps, RedisLock::release)
+                    .collectList().toFuture();
+
+            virtual.pass(STEP.multipliedBy(3));
+
+            assertThat(held).isCompletedWithValue(List.of(true, true, false));
+            assertThat(log.naming("key")).singleElement().asString()
+                    .contains("WARN", "EXPIRED", "was not renewed", "noRenewal()", "autoRenew");
+        }
+    }
+
+    @Test
+    void handlesBeforeAndInsideUsingWhenAreNotRenewed() {
+        locks.acquire("before").flatMap(before -> Mono.usingWhen(locks.acquire("key"),
+                lock -> locks.acquire("inside").flatMap(inside -> Mono.never().thenReturn(List.of(before, inside))),
+                RedisLock::release)).subscribe();
+
+        virtual.pass(STEP.multipliedBy(3));
+
+        assertThat(virtual.store.value("before")).isEmpty();
+        assertThat(virtual.store.value("inside")).isEmpty();
+        assertThat(virtual.store.value("key")).isPresent();
+    }
+
+    private void assertHeldThroughout(Mono<List<Boolean>> call) {
+        CompletableFuture<List<Boolean>> held = call.toFuture();
+
+        virtual.pass(STEP.multipliedBy(3));
+
+        assertThat(held).isCompletedWithValue(List.of(true, true, true));
+        assertThat(virtual.store.value("key")).isEmpty();
+    }
+
+    private Flux<Boolean> steps(RedisLock lock) {
+        return Flux.interval(STEP).take(3).map(step -> lock.isAcquired() && virtual.store.value("key").isPresent());
+    }
+
+    private static ObservationRegistry observations() {
+        ObservationRegistry registry = ObservationRegistry.create();
+        registry.observationConfig().observationHandler(context -> true);
+        return registry;
+    }
+}
