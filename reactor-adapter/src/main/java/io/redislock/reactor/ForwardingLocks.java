@@ -94,6 +94,10 @@ public abstract class ForwardingLocks implements ReactiveRedisLocks {
     }
 
     @Override
+    public abstract <T> Mono<T> singleFlight(String key, LockOptions options, Mono<T> lookup,
+            Function<? super RedisLock, ? extends Mono<? extends T>> compute);
+
+    @Override
     public Mono<LockInfo> inspect(String key) {
         return delegate.inspect(key);
     }

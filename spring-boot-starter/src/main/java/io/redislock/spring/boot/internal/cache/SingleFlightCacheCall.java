@@ -5,6 +5,7 @@ import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.flight.FlightErrorCopier;
+import io.redislock.reactor.internal.flight.MissingSingleFlightException;
 import io.redislock.reactor.internal.work.ExpectedLockDeletionMarker;
 import java.time.Duration;
 import java.util.Map;
@@ -86,7 +87,7 @@ final class SingleFlightCacheCall<T> {
                 .contextWrite(ExpectedLockDeletionMarker::mark)
                 .map(this::useOutcomeOrLoadAlone)
                 .onErrorComplete(LockLostException.class)
-                .onErrorReturn(load.result())
+                .onErrorReturn(failure -> !(failure instanceof MissingSingleFlightException), load.result())
                 .defaultIfEmpty(Mono.defer(() -> rejoinOrLoadAlone(flightNumber)))
                 .flatMap(result -> result);
     }
