@@ -3,6 +3,5 @@ redislock:
   key-prefix: "bank:"
   expiry: 30s
   wait-at-most: 10s
-  drain-timeout: 20s
 management: # requires Actuator
   endpoints.web.exposure.include: health,redislocks # add to your existing list
