@@ -6,6 +6,7 @@ import io.redislock.LockState;
 import io.redislock.internal.lease.Expiry;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.composed.KeptKeyTurn;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.ReentrantHolders;
 import io.redislock.reactor.internal.holding.ReleaseSender.Outcome;
@@ -17,6 +18,7 @@ import java.lang.ref.Reference;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
@@ -24,13 +26,18 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /** The user's handle. What it returns keeps it reachable, because a lease without a handle is no longer renewed. */
-final class LockHandle implements RedisLock, UndecoratedGrantedLock {
+final class LockHandle implements RedisLock, KeptKeyTurn.Lock {
+
+    private static final AtomicReferenceFieldUpdater<LockHandle, KeptKeyTurn> TURN =
+            AtomicReferenceFieldUpdater.newUpdater(LockHandle.class, KeptKeyTurn.class, "turn");
 
     private final HeldLease held;
     private final ReentrantHolders.Holder holder;
     /** The handle that acquired the lease, which is renewed only while that one is reachable. */
     private final LockHandle first;
     private volatile @Nullable Disposable afterRelease;
+    /** Present until the release, if the lock was acquired inside a transaction. */
+    private volatile @Nullable KeptKeyTurn turn;
 
     LockHandle(HeldLease held) {
         this(held, held.holders().firstHolder(), null);
@@ -55,6 +62,20 @@ final class LockHandle implements RedisLock, UndecoratedGrantedLock {
     @Override
     public void onUsed() {
         held.onUsed();
+        KeptKeyTurn current = turn;
+        if (current != null) {
+            current.onUsed(this);
+        }
+    }
+
+    @Override
+    public void addTurn(KeptKeyTurn inner) {
+        turn = inner.inside(turn);
+    }
+
+    @Override
+    public void renewAsWork() {
+        held.renewAsWork(first);
     }
 
     void disposeAfterRelease(Disposable disposable) {
@@ -88,8 +109,25 @@ final class LockHandle implements RedisLock, UndecoratedGrantedLock {
 
     @Override
     public @Nullable UndecoratedGrantedLock join(ContextView acquisition) {
+        return joinDuring(turn, acquisition);
+    }
+
+    @Override
+    public @Nullable UndecoratedGrantedLock joinAfterCall(ContextView acquisition) {
+        return joinDuring(null, acquisition);
+    }
+
+    @Override
+    public @Nullable UndecoratedGrantedLock joinDuring(@Nullable KeptKeyTurn shared, ContextView acquisition) {
         ReentrantHolders.Holder joined = holder.addNestedHolder(acquisition);
-        return joined == null ? null : new LockHandle(held, joined, first);
+        if (joined == null) {
+            return null;
+        }
+        LockHandle handle = new LockHandle(held, joined, first);
+        if (shared != null && shared.tryShare()) {
+            handle.turn = shared;
+        }
+        return handle;
     }
 
     @Override
@@ -160,7 +198,12 @@ final class LockHandle implements RedisLock, UndecoratedGrantedLock {
     }
 
     private SubscribedFirst.Step<Outcome> releaseStep(ContextView context) {
-        if (!holder.endAndCheckIfLast(held.lease().isHeld() && !held.isRevoked())) {
+        boolean last = holder.endAndCheckIfLast(held.lease().isHeld() && !held.isRevoked());
+        KeptKeyTurn ended = turn == null ? null : TURN.getAndSet(this, null);
+        if (ended != null) {
+            ended.leave();
+        }
+        if (!last) {
             return SubscribedFirst.Step.of(hasLeft() ? Outcome.DELETED : Outcome.UNANSWERED);
         }
         // The end of inner work says nothing about how the outer work has ended.

@@ -2,7 +2,10 @@ package io.redislock.reactor;
 
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
+import io.redislock.reactor.internal.composed.AcquisitionInTransaction;
 import io.redislock.reactor.internal.composed.ReentrantJoinAndDeadlockCheck;
+import io.redislock.reactor.internal.composed.TransactionFinder;
+import io.redislock.reactor.internal.composed.TransactionLocks;
 import io.redislock.reactor.internal.composed.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
@@ -57,11 +60,11 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
             }
             WorkScope enclosing = call.enclosingRunningScope();
             if (enclosing == null) {
-                return borrowOrAcquire(multiKeyPart != null, context);
+                return acquireOrJoinTransaction(call, context);
             }
             RedisLock joined = new ReentrantJoinAndDeadlockCheck(leaseServices, waiter.key(), options)
                     .joinEnclosingLease(enclosing, context);
-            Mono<RedisLock> lock = joined == null ? borrowOrAcquire(multiKeyPart != null, context)
+            Mono<RedisLock> lock = joined == null ? acquireOrJoinTransaction(call, context)
                     : onFreshStackIfDeep(emitUnlessClosing(joined, nested, context), enclosing, context);
             return nested ? lock : coordinateLeaderJob(lock, enclosing, multiKeyPart, context);
         });
@@ -73,6 +76,19 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
         if (multiKeyPart != null) {
             multiKeyPart.onWaitStarted();
         }
+    }
+
+    private Mono<RedisLock> acquireOrJoinTransaction(CallContext call, ContextView context) {
+        CallContext.MultiKeyCallbacks multiKeyPart = call.multiKeyCallbacks();
+        TransactionFinder.Enclosing transactions = TransactionLocks.findAround(context, waiter.key(), options);
+        if (transactions == null) {
+            return borrowOrAcquire(multiKeyPart != null, context);
+        }
+        boolean nested = call.isInsideRunningWork();
+        return new AcquisitionInTransaction(leaseServices, waiter.key(), options, engine.time(), context,
+                Mono.defer(() -> borrowOrAcquire(multiKeyPart != null, context)).map(LockHandle.class::cast),
+                multiKeyPart == null ? () -> { } : multiKeyPart::onWaitStarted)
+                .acquire(transactions).flatMap(lock -> emitUnlessClosing((LockHandle) lock, nested, context));
     }
 
     private Mono<RedisLock> borrowOrAcquire(boolean oneOfSeveral, ContextView context) {

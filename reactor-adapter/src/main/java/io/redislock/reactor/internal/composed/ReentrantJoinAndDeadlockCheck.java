@@ -52,7 +52,7 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
             if (grant.state() == LockState.RELEASED && grant.loss().isEmpty()) {
                 continue;
             }
-            String obstacle = findReasonNotToJoin(grant);
+            String obstacle = findReasonNotToJoin(grant, "outer");
             if (obstacle != null) {
                 rejectionReason = obstacle;
                 continue;
@@ -80,11 +80,29 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
     /** Returns a handle on a lease that the call's HTTP request keeps for its response, or else {@code null}. */
     public @Nullable RedisLock borrowFromResponse(RequestWork request, ContextView context) {
         UndecoratedGrantedLock lent = request.responseLocks()
-                .lendOrGiveUp(issuer, key, grant -> findReasonNotToJoin(grant) == null, context);
+                .lendOrGiveUp(issuer, key, grant -> findReasonNotToJoin(grant, "outer") == null, context);
         return lent == null ? null : (RedisLock) lent.handle();
     }
 
-    private @Nullable String findReasonNotToJoin(UndecoratedGrantedLock grant) {
+    /** Like {@link #joinEnclosingLease}, for the lease that a transaction keeps. */
+    @Nullable UndecoratedGrantedLock joinLeaseOfTransaction(UndecoratedGrantedLock kept, ContextView context) {
+        LockLostException loss = kept.errorIfLost();
+        if (loss != null) {
+            throw loss;
+        }
+        LockOptions held = kept.options();
+        String obstacle = options.holdAtLeast().compareTo(held.holdAtLeast()) > 0
+                || options.holdAfter().compareTo(held.holdAfter()) > 0
+                ? "holds it with a shorter minimum hold. Give the earlier call the same hold"
+                : findReasonNotToJoin(kept, "earlier");
+        if (obstacle != null) {
+            throw new IllegalStateException("The lock " + WireText.shown(key.name())
+                    + " cannot be acquired: until it has ended, the enclosing transaction " + obstacle);
+        }
+        return kept.join(context);
+    }
+
+    private @Nullable String findReasonNotToJoin(UndecoratedGrantedLock grant, String which) {
         LockOptions heldOptions = grant.options();
         if (grant.issuer() != issuer) {
             return "holds it through another ReactiveRedisLocks. Use one instance for both calls";
@@ -96,11 +114,11 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
             return NO_UPGRADE_REASON;
         }
         if (options.isFenced() && !heldOptions.isFenced()) {
-            return "holds it without a fencing token. Add fenced() to the outer call";
+            return "holds it without a fencing token. Add fenced() to the " + which + " call";
         }
         RequiredReplicas replicas = RequiredReplicas.of(options);
         if (!replicas.areCoveredBy(heldOptions)) {
-            return "may hold it on fewer replicas. Add " + replicas.describeOption() + " to the outer call";
+            return "may hold it on fewer replicas. Add " + replicas.describeOption() + " to the " + which + " call";
         }
         return null;
     }

@@ -1,5 +1,5 @@
 /**
- * Operations that are built on top of single acquisitions. Nothing in this package sends a command itself. The four
+ * Operations that are built on top of single acquisitions. Nothing in this package sends a command itself. The
  * operations are independent.
  *
  * <p><b>Several keys and leader election.</b> {@code MultiKeyAcquisition} and {@code LeaderElection} acquire through
@@ -9,6 +9,9 @@
  * <p><b>Reentrant calls.</b> A reentrant call joins the lease of the enclosing work through
  * {@code ReentrantJoinAndDeadlockCheck}, before it would become a waiter. {@code ReentrantHolders}, in the
  * {@code holding} package, lists the calls that use a lease, and the last of them to end releases it.
+ *
+ * <p><b>Transactions.</b> A transaction keeps the locks that are acquired inside it by joining their leases in the same
+ * way. Start with {@code TransactionLocks}.
  *
  * <p><b>{@code RedisLock.usingWhen}.</b> This call takes the same steps as {@code withLock}, but with the application's
  * operators between the engine and the work. Its <i>acquisition</i> is the application's {@code Mono}, which may

@@ -38,8 +38,8 @@ import reactor.util.context.ContextView;
  * <li>Micrometer's observation of the held lock is set by {@code ObservedLock} through {@link WorkContext#within}, as
  *     the parent of the work's spans.
  * </ul>
- * The starter adds the keys {@code ContextAndCancellationBridge}, {@code NestedProxyReentrancy},
- * {@code LockInsideTransactionWarnings} and {@code GuardedTransaction}, which the engine never reads.
+ * The starter adds the keys {@code ContextAndCancellationBridge}, {@code NestedProxyReentrancy} and those of its
+ * package {@code transaction}, which the engine never reads.
  *
  * <p><b>Thread-locals.</b> A blocking function has no Reactor context, so {@link BlockingWorkThreadMarker} is also kept
  * in a thread-local. The library's other thread-locals, as in {@code EventLoopBudget}, only record what
@@ -114,6 +114,12 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
 
     public boolean isForLeaderTerm() {
         return acquiringScope != null && acquiringScope.isLeaderTerm();
+    }
+
+    /** Whether the lock is for a publisher or a function on another thread, not for a coroutine or its caller. */
+    public static boolean isForPipeline(ContextView acquisition) {
+        WorkScope work = of(acquisition).acquiringScope;
+        return work != null && work.subscriber() != null && !hasSingleResult(acquisition);
     }
 
     static Context withScopeOfUpcomingWork(Context caller, WorkScope scope) {

@@ -57,8 +57,8 @@ public final class ResponseLocks {
         if (ended || find(grant.issuer(), grant.lockKey()) != null) {
             return null;
         }
-        WorkScope response = new WorkScope(Context.empty());
-        UndecoratedGrantedLock joined = grant.join(response.contextForAcquisition(Context.empty()));
+        WorkScope response = WorkScope.withoutEnclosingWork();
+        UndecoratedGrantedLock joined = grant.joinAfterCall(response.contextForAcquisition(Context.empty()));
         if (joined == null) {
             return null; // The handler has released it.
         }

@@ -46,4 +46,7 @@ public interface UndecoratedGrantedLock extends LockProtectingWork {
 
     /** Returns a separate handle on this lease for a reentrant call, or {@code null} if this lock has been released. */
     @Nullable UndecoratedGrantedLock join(ContextView acquisition);
+
+    /** Like {@link #join}, but the next call of the same transaction does not wait for the new handle. */
+    @Nullable UndecoratedGrantedLock joinAfterCall(ContextView acquisition);
 }

@@ -29,7 +29,7 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 import org.springframework.transaction.support.TransactionTemplate;
 import reactor.core.publisher.Mono;
 
-/** A lock inside a JDBC transaction is logged once. */
+/** A lock that a JDBC transaction around it does not keep is logged once. */
 @ExtendWith(OutputCaptureExtension.class)
 class EnclosingJdbcTransactionTest {
 
@@ -40,8 +40,7 @@ class EnclosingJdbcTransactionTest {
 
     static Stream<Named<Function<ReactiveRedisLocks, Mono<?>>>> calls() {
         return Stream.of(
-                Named.of("acquireOrFail", locks -> locks.acquireOrFail("a").flatMap(RedisLock::release)),
-                Named.of("acquire", locks -> locks.acquire("a").flatMap(RedisLock::release)),
+                Named.of("usingWhen", locks -> RedisLock.usingWhen(locks.acquireOrFail("a"), lock -> Mono.empty())),
                 Named.of("withLockCallable", locks -> locks.withLockCallable("a", lock -> "written")),
                 Named.of("withLock", locks -> locks.withLock("a", lock -> Mono.empty())),
                 Named.of("withLocks", locks -> locks.withLocks(List.of("a", "b"), all -> Mono.empty())));
@@ -63,8 +62,12 @@ class EnclosingJdbcTransactionTest {
     }
 
     @Test
-    void lockOnTheCallingThreadIsLoggedOnlyForItsEarlyRelease(CapturedOutput output) {
+    void onTheCallingThreadOnlyAPermitIsLogged(CapturedOutput output) {
         run(locks -> transaction.execute(status -> BlockingLocks.of(locks).withLock("a", lock -> "written")));
+        assertThat(FlushedLog.read(output)).doesNotContain(WARNING);
+
+        run(locks -> transaction.execute(status ->
+                BlockingLocks.of(locks).withLock("a", locks.defaults().permits(2), lock -> "written")));
 
         assertThat(FlushedLog.read(output)).containsOnlyOnce(WARNING)
                 .contains("begin the transaction inside it", "@Order(0)").doesNotContain("another thread");

@@ -86,16 +86,16 @@ class LostLockJdbcTest {
     }
 
     @Test
-    void aTransactionThatBeganBeforeTheLockCommits() {
-        assertEnds("commit", () -> transaction.executeWithoutResult(outer ->
-                assertLoses(() -> write(() -> locks.lose("a")))));
+    void aTransactionThatBeganBeforeTheLockIsRolledBack() {
+        assertEnds("rollback", () -> assertThatThrownBy(() -> transaction.executeWithoutResult(outer ->
+                assertLoses(() -> write(() -> locks.lose("a"))))).isInstanceOf(LockLostException.class));
     }
 
     @Test
-    void aSavepointIsKeptIfItsTransactionBeganBeforeTheLock() {
+    void aSavepointIsRolledBackIfItsTransactionBeganBeforeTheLock() {
         transaction.setPropagationBehavior(TransactionDefinition.PROPAGATION_NESTED);
 
-        aTransactionThatBeganBeforeTheLockCommits();
+        aTransactionThatBeganBeforeTheLockIsRolledBack();
     }
 
     @Test

@@ -205,13 +205,13 @@ class TransactionKindsTest extends TransactionFixture {
     }
 
     @Test
-    void enclosingTransactionIsReportedOnceAndNotAwaited(CapturedOutput output) {
+    void enclosingTransactionKeepsTheLockUntilItsCommit(CapturedOutput output) {
         runner().run(context -> {
             Accounts accounts = context.getBean(Accounts.class);
             accounts.required(accounts.lockedTransaction(work)).repeat(1).blockLast(Await.PATIENCE);
 
-            assertThat(steps.history()).isEqualTo("begin work release commit begin2 work2 release commit2");
-            assertThat(FlushedLog.read(output)).containsOnlyOnce("Accounts.required, which commits after the lock");
+            assertThat(steps.history()).isEqualTo("begin work commit release begin2 work2 commit2 release");
+            assertThat(FlushedLog.read(output)).doesNotContain("is acquired inside");
         });
     }
 

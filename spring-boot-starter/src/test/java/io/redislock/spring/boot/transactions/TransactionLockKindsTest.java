@@ -42,16 +42,16 @@ class TransactionLockKindsTest extends TransactionFixture {
     }
 
     @Test
-    void reentrantCallInsideATransactionIsReportedOnlyIfItAcquires(CapturedOutput output) {
+    void reentrantCallInsideATransactionIsKeptIfItAcquires(CapturedOutput output) {
         runner().run(context -> {
             Accounts accounts = context.getBean(Accounts.class);
 
             accounts.twoKeys(accounts.reentrant("ledger", work)).block(Await.PATIENCE);
             assertThat(steps.history()).isEqualTo("begin work commit release release");
-            assertThat(FlushedLog.read(output)).doesNotContain(WARNING);
 
             accounts.twoKeys(accounts.reentrant("other", work)).block(Await.PATIENCE);
-            assertThat(FlushedLog.read(output)).contains(WARNING);
+            assertThat(steps.history()).endsWith("begin2 work2 commit2 release release release");
+            assertThat(FlushedLog.read(output)).doesNotContain(WARNING);
         });
     }
 }

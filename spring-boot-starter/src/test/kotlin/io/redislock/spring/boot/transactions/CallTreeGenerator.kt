@@ -57,11 +57,20 @@ internal class CallTreeGenerator private constructor(private val seed: Long) {
         buildList {
             if (chance(70)) add(Write(rows++))
             repeat(if (chance(75)) 1 else 2) {
-                add(step(levels, heldKeys, mayBranch))
+                val step = step(levels, heldKeys, mayBranch)
+                add(step)
+                (step as? Call)?.lock?.takeIf { !it.reentrant && chance(30) }?.let { add(lockAgain(it.key)) }
                 if (chance(80)) add(Write(rows++))
             }
         },
     )
+
+    /** The enclosing transaction may still keep the key. */
+    private fun lockAgain(key: String): Call {
+        val lock = Lock(key, reentrant = false, annotated = chance(50), finishOnCancel = chance(30))
+        val transaction = Demarcation.REQUIRES_NEW.takeIf { lock.annotated && chance(30) }
+        return Call(Shape.entries.random(random), lock, transaction, Write(rows++))
+    }
 
     private fun step(levels: Int, heldKeys: List<String>, mayBranch: Boolean): Step {
         fun branch() = if (levels > 0 && chance(70)) call(levels, heldKeys) else sequence(levels, heldKeys, false)

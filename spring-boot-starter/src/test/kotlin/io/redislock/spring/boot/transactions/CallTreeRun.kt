@@ -24,7 +24,11 @@ import reactor.core.scheduler.Schedulers
  * Delays only make a fault likely to show. Correct code passes unless a thread stands still for longer than the limits
  * in `FinishingWork`, which run in real time here.
  */
-internal class CallTreeRun(val tree: CallTree, private val database: ObservedDatabase) {
+internal class CallTreeRun(
+    val tree: CallTree,
+    private val database: ObservedDatabase,
+    private val isHeld: (key: String) -> Boolean,
+) {
     val connections = ObservedDatabase.Borrowed()
     val keys: MutableSet<String> = ConcurrentHashMap.newKeySet()
     val root = Place(null, null)
@@ -45,6 +49,7 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
     /** One run of a step. */
     inner class Place(private val parent: Place?, private val step: Step?) {
         private val held = Sinks.empty<Void>()
+        private val keptKeys: MutableSet<String> = ConcurrentHashMap.newKeySet()
         private var interrupted = false
         private var finishing = false
 
@@ -114,6 +119,7 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
         /** Emits false if the body must end at once: it would finish despite a cancel that was announced earlier. */
         fun beginBody(): Mono<Boolean> = Mono.deferContextual { context ->
             if (call!!.lock != null) lock = RedisLock.current(context).get()
+            lock?.takeUnless { beginsTransaction }?.let { owner?.keptKeys?.add(it.key()) }
             val began = if (beginsTransaction) database.currentConnection().doOnNext(::observe) else Mono.empty()
             began.then(
                 Mono.fromSupplier {
@@ -151,11 +157,11 @@ internal class CallTreeRun(val tree: CallTree, private val database: ObservedDat
             begun.afterCommit = { requireLocksHeld("the commit of $call") }
         }
 
-        /** A lock that was taken inside the transaction is not on this path: `transactions.md` says to lock first. */
         private fun requireLocksHeld(effect: String) = synchronized(this@CallTreeRun) {
             if (!isLockLost) {
                 path.filter { it.lock?.isAcquired == false }
                     .forEach { violations += "$effect has followed the release of ${it.call}" }
+                keptKeys.filterNot(isHeld).forEach { violations += "$effect has followed the release of $it" }
             }
         }
 

@@ -69,7 +69,7 @@ internal class CallTreeTest {
     /** Returns the tree with the rules that it has broken, if there are any. */
     private fun runOne(tree: CallTree, beans: BeanFactory, database: ObservedDatabase): String? {
         val locks = beans.getBean(ReactiveRedisLocks::class.java)
-        val run = CallTreeRun(tree, database)
+        val run = CallTreeRun(tree, database) { key -> locks.holds().any { it.key() == key } }
         val interpreter = CallTreeInterpreter(run, beans)
         val announced = run.root.whenHeld().then(run.root.interrupt())
         val cancel = when (tree.mishap) {

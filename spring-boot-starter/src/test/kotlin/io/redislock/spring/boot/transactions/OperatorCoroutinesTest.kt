@@ -74,7 +74,7 @@ internal class OperatorCoroutinesTest {
         Hooks.onOperatorDebug()
         Hooks.enableAutomaticContextPropagation()
         try {
-            assertAllAreRolledBack { ledger, _ -> locks.lose(ledger.key) }
+            assertAllAreRolledBack { ledger, _ -> lose(ledger.key) }
         } finally {
             Hooks.disableAutomaticContextPropagation()
             Hooks.resetOnOperatorDebug()

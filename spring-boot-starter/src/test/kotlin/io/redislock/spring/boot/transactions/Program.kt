@@ -47,6 +47,8 @@ internal sealed class Action(private val text: String, private val children: Lis
             kind.name + (if (byOperator) " by operator" else "") + (if (rollbackOnly) ", rollback only" else "")
     }
 
+    val calls: List<Invoke> get() = children.flatMap { listOfNotNull(it as? Invoke) + it.calls }
+
     fun print(indent: String): String = "$indent$text\n" + children.joinToString("") { it.print("$indent  ") }
 }
 
@@ -110,12 +112,21 @@ internal enum class Locking(private val around: Boolean, private val inside: Boo
     INSIDE(false, true, false),
     INSIDE_FINISHING(false, true, true),
     EVERYWHERE_FINISHING(true, true, true),
+
+    /**
+     * The calls during which no other runs share one key, which their transactions keep. A stream's consumer outside
+     * all transactions is another caller, and has to wait for the stream's end, so it gets keys of its own.
+     */
+    INSIDE_ON_ONE_KEY(false, true, false),
     ;
 
     fun lockOf(call: Action.Invoke, program: Program): Lock? {
         val random = Random(program.seed * 1000 + call.id)
         val isLocked = if (call === program.root) around else inside && random.nextInt(100) < 60
         val annotated = call.transaction?.byOperator != true && random.nextBoolean()
-        return Lock("${program.seed}:$name:${call.id}", false, annotated, finishes).takeIf { isLocked }
+        val shares = this == INSIDE_ON_ONE_KEY && !call.shape.isStream && call.calls.isEmpty() &&
+            program.root.transaction != null && call in program.root.body.calls
+        val id = if (shares) "shared" else call.id
+        return Lock("${program.seed}:$name:$id", false, annotated, finishes).takeIf { isLocked }
     }
 }

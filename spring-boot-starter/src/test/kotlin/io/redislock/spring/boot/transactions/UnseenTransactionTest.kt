@@ -26,7 +26,7 @@ internal class UnseenTransactionTest {
         val call = ledger.start(locks.withLock("outer") { inner })
         assertThat(begun).succeedsWithin(Await.PATIENCE)
 
-        locks.lose("outer")
+        lose("outer")
         assertThat(locks.withLock(ledger.key) { Mono.just("next holder") }.block(Await.PATIENCE)).isNotNull()
         gate.tryEmitEmpty()
 
@@ -43,7 +43,7 @@ internal class UnseenTransactionTest {
         ledger.start(OperatorBookings(locks, unseenOperator).runInTransaction(ledger.key, writes))
         assertThat(begun).succeedsWithin(Await.PATIENCE)
 
-        locks.lose(ledger.key)
+        lose(ledger.key)
         timeout.tryEmitEmpty()
 
         assertThat(ledger.committedRows()).isEmpty()

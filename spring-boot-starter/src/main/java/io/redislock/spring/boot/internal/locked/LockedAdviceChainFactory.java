@@ -58,6 +58,10 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
             Collections.swap(advice, lockIndex - 1, lockIndex);
             lockIndex--;
         }
+        if (advice.stream().skip(lockIndex).anyMatch(next -> next instanceof LockHoldingTransactionInterceptor inner
+                && inner.suspendsCallersTransaction(method, type))) {
+            locked.markAsSuspendingTransaction();
+        }
         List<Object> chain = new ArrayList<>(advice.subList(0, lockIndex));
         chain.add(locked);
         chain.addAll(insertBridges(advice.subList(lockIndex + 1, advice.size())));

@@ -5,6 +5,7 @@ import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.advice.ContextAndCancellationBridge;
 import io.redislock.spring.boot.internal.advice.ReactiveResultType;
 import io.redislock.spring.boot.internal.coroutine.ConditionallyDecoratedFlow;
+import io.redislock.spring.boot.internal.coroutine.ConditionallyDecoratedFlow.Watch;
 import io.redislock.spring.boot.internal.coroutine.CoroutineInvocations;
 import java.lang.reflect.AccessibleObject;
 import java.lang.reflect.Method;
@@ -13,11 +14,15 @@ import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import org.springframework.aop.ProxyMethodInvocation;
+import org.springframework.aop.support.AopUtils;
 import org.springframework.core.KotlinDetector;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.reactive.TransactionContext;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.util.ClassUtils;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
@@ -34,13 +39,22 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
         return new LockHoldingTransactionInterceptor(delegate, true, report);
     }
 
+    public boolean suspendsCallersTransaction(Method method, Class<?> type) {
+        return suspends(TransactionAdvisors.findPropagation(delegate, method, type));
+    }
+
+    private static boolean suspends(int propagation) {
+        return propagation == TransactionDefinition.PROPAGATION_REQUIRES_NEW
+                || propagation == TransactionDefinition.PROPAGATION_NOT_SUPPORTED;
+    }
+
     @Override
     public @Nullable Object invoke(MethodInvocation invocation) throws Throwable {
         Method method = invocation.getMethod();
         if (!ReactiveResultType.mayReturnReactiveType(method)) {
             return delegate.invoke(invocation);
         }
-        InvocationState state = new InvocationState();
+        InvocationState state = new InvocationState(invocation);
         Object result = delegate.invoke(new RollbackOnCancelInvocation((ProxyMethodInvocation) invocation, state));
         state.returned = true;
         // A reactive transaction calls the method only on subscription. So if Spring has called it already, there was
@@ -52,22 +66,28 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
         if (type.isFlow()) {
             return ConditionallyDecoratedFlow.of(result,
                     context -> CallContext.of(context).inheritedOrThreadScope() != null,
-                    flow -> Flux.deferContextual(context -> state.wrapIfUnderLock(flow, method, type, context)));
+                    flow -> Flux.deferContextual(context -> state.wrap(flow, method, type, context)),
+                    state::watchFlowOutsideLocks);
         }
         Publisher<Object> transaction = type.adapter().toPublisher(result);
         return type.fromPublisher(type.adapter().isMultiValue()
-                ? Flux.deferContextual(context -> state.wrapIfUnderLock(transaction, method, type, context))
+                ? Flux.deferContextual(context -> state.wrap(transaction, method, type, context))
                 : Mono.deferContextual(context ->
-                        ReactiveResultType.toMono(state.wrapIfUnderLock(transaction, method, type, context))));
+                        ReactiveResultType.toMono(state.wrap(transaction, method, type, context))));
     }
 
     /** The state that all clones of one invocation share. */
     private final class InvocationState {
 
+        private final MethodInvocation invocation;
         private volatile boolean proceeded;
         private volatile boolean returned;
         /** Stays null until the transaction starts under a lock, because only then is the body wrapped. */
         private volatile @Nullable ReactiveResultType resultTypeUnderLock;
+
+        InvocationState(MethodInvocation invocation) {
+            this.invocation = invocation;
+        }
 
         void onProceed() {
             proceeded = true;
@@ -76,15 +96,36 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
             }
         }
 
-        boolean isNested(MethodInvocation invocation) {
-            return TransactionAdvisors.declaresNested(delegate, invocation);
+        int propagation() {
+            Object target = invocation.getThis();
+            return TransactionAdvisors.findPropagation(delegate, invocation.getMethod(),
+                    target == null ? null : AopUtils.getTargetClass(target));
         }
 
-        Publisher<Object> wrapIfUnderLock(Publisher<Object> transaction, Method method, ReactiveResultType type,
+        /** Returns {@code null} if the call is left to the one that has begun the caller's transaction. */
+        private @Nullable TransactionalCall newCallOutsideLocks(ContextView context, boolean stream) {
+            TransactionContext caller = context.getOrDefault(TransactionContext.class, null);
+            if (caller != null && caller.isActualTransactionActive() && !suspends(propagation())) {
+                return null;
+            }
+            TransactionalCall call = new TransactionalCall(context);
+            if (stream) {
+                call.markAsStream();
+            }
+            return call;
+        }
+
+        Watch watchFlowOutsideLocks(Context context) {
+            TransactionalCall call = newCallOutsideLocks(context, true);
+            return call == null ? new Watch(context, () -> { }) : new Watch(call.addToContext(context), call::onEnd);
+        }
+
+        Publisher<Object> wrap(Publisher<Object> transaction, Method method, ReactiveResultType type,
                 ContextView context) {
             WorkScope scope = CallContext.of(context).inheritedOrThreadScope();
             if (scope == null) {
-                return transaction;
+                TransactionalCall call = newCallOutsideLocks(context, type.adapter().isMultiValue());
+                return call == null ? transaction : call.around(transaction);
             }
             resultTypeUnderLock = type;
             return GuardedTransaction.holdLockUntilTransactionEnds(transaction,
@@ -114,8 +155,13 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
             }
             Flux<Object> body = Flux.defer(() ->
                     ContextAndCancellationBridge.proceedWithBridge(invocation, rest -> proceedAsPublisher(rest, type)));
-            return type.fromPublisher(Flux.deferContextual(context ->
-                    GuardedTransaction.wrapBodyToFailOnCancel(body, state.isNested(invocation), context)));
+            boolean nested = state.propagation() == TransactionDefinition.PROPAGATION_NESTED;
+            return type.fromPublisher(Flux.deferContextual(context -> {
+                if (type.adapter().isMultiValue()) {
+                    TransactionalCall.markAsStream(context);
+                }
+                return GuardedTransaction.wrapBodyToFailOnCancel(body, nested, context);
+            }));
         }
 
         private static Publisher<Object> proceedAsPublisher(MethodInvocation rest, ReactiveResultType type) {

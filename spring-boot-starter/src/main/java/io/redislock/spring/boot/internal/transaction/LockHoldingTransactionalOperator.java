@@ -32,15 +32,27 @@ final class LockHoldingTransactionalOperator implements TransactionalOperator {
     public <T> Flux<T> execute(TransactionCallback<T> action) {
         return Flux.deferContextual(context -> {
             WorkScope scope = CallContext.of(context).inheritedOrThreadScope();
-            return scope == null ? delegate.execute(action) : executeUnderLock(action, scope);
+            return scope == null ? executeOutsideLocks(action, context) : executeUnderLock(action, scope);
         });
+    }
+
+    private <T> Publisher<T> executeOutsideLocks(TransactionCallback<T> action, ContextView context) {
+        TransactionalCall call = new TransactionalCall(context);
+        return call.around(delegate.execute(status -> {
+            call.setJoined(status.hasTransaction() && (!status.isNewTransaction() || status.isNested()));
+            Publisher<T> body = action.doInTransaction(status);
+            if (!(body instanceof Mono)) {
+                call.markAsStream();
+            }
+            return body;
+        }));
     }
 
     @SuppressWarnings("unchecked")
     private <T> Publisher<T> executeUnderLock(TransactionCallback<T> action, WorkScope scope) {
         Flux<Object> transaction = delegate.execute(status -> {
             Flux<Object> body =
-                    Flux.deferContextual(context -> trackCoroutine(action.doInTransaction(status), context));
+                    Flux.deferContextual(context -> track(action.doInTransaction(status), context));
             return Flux.deferContextual(context ->
                     GuardedTransaction.wrapBodyToFailOnCancel(body, status.isNested(), context));
         });
@@ -48,7 +60,10 @@ final class LockHoldingTransactionalOperator implements TransactionalOperator {
                 () -> "the operator " + beanName, scope, Mono.never());
     }
 
-    private static Flux<Object> trackCoroutine(Publisher<?> body, ContextView context) {
+    private static Flux<Object> track(Publisher<?> body, ContextView context) {
+        if (!(body instanceof Mono)) {
+            TransactionalCall.markAsStream(context);
+        }
         return COROUTINES_PRESENT ? SubscribedCoroutines.trackAfterCancel(body, context) : Flux.from(body);
     }
 }

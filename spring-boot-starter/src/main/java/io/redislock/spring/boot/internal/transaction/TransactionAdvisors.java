@@ -1,15 +1,15 @@
 package io.redislock.spring.boot.internal.transaction;
 
+import java.lang.reflect.Method;
 import java.util.Arrays;
 
 import org.aopalliance.intercept.MethodInterceptor;
-import org.aopalliance.intercept.MethodInvocation;
+import org.jspecify.annotations.Nullable;
 import org.springframework.aop.Advisor;
 import org.springframework.aop.Pointcut;
 import org.springframework.aop.PointcutAdvisor;
 import org.springframework.aop.framework.Advised;
 import org.springframework.aop.framework.AdvisedSupport;
-import org.springframework.aop.support.AopUtils;
 import org.springframework.aop.support.DefaultPointcutAdvisor;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.interceptor.TransactionAttribute;
@@ -31,12 +31,11 @@ public final class TransactionAdvisors {
         return SPRING_TX_PRESENT && advisor.getAdvice() instanceof TransactionInterceptor;
     }
 
-    static boolean declaresNested(MethodInterceptor advice, MethodInvocation invocation) {
+    /** Returns the constant of {@link TransactionDefinition}, or -1 if the method declares no transaction. */
+    static int findPropagation(MethodInterceptor advice, Method method, @Nullable Class<?> type) {
         TransactionAttributeSource source = ((TransactionInterceptor) advice).getTransactionAttributeSource();
-        Object target = invocation.getThis();
-        TransactionAttribute declared = source == null ? null : source.getTransactionAttribute(
-                invocation.getMethod(), target == null ? null : AopUtils.getTargetClass(target));
-        return declared != null && declared.getPropagationBehavior() == TransactionDefinition.PROPAGATION_NESTED;
+        TransactionAttribute declared = source == null ? null : source.getTransactionAttribute(method, type);
+        return declared == null ? -1 : declared.getPropagationBehavior();
     }
 
     /**

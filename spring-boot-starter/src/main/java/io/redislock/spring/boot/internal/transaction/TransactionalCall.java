@@ -1,0 +1,95 @@
+package io.redislock.spring.boot.internal.transaction;
+
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+
+import io.redislock.reactor.internal.composed.TransactionLocks;
+import org.jspecify.annotations.Nullable;
+import org.reactivestreams.Publisher;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
+import reactor.util.context.ContextView;
+
+/**
+ * One subscription to a transactional method or operator bean, as an entry in the Reactor context.
+ *
+ * <p>Spring skips {@code afterCompletion} for a transaction that is cancelled while it is suspended. So a reactive
+ * transaction keeps locks only inside such a call, whose end shows that the transaction is over.
+ */
+final class TransactionalCall {
+
+    private final @Nullable TransactionalCall enclosing;
+    private final Queue<ReactiveTransactionLocks> transactions = new ConcurrentLinkedQueue<>();
+    /** Those of the streams that this call consumes. A consumer runs in its stream's transaction. */
+    private final Queue<TransactionLocks> ofStreams = new ConcurrentLinkedQueue<>();
+    private volatile boolean stream;
+    private volatile boolean joined;
+    private volatile boolean ended;
+
+    TransactionalCall(ContextView caller) {
+        this.enclosing = findOwner(caller);
+    }
+
+    /** Returns the innermost call that has not joined its caller's transaction. */
+    static @Nullable TransactionalCall findOwner(ContextView context) {
+        TransactionalCall call = context.getOrDefault(TransactionalCall.class, null);
+        return call != null && call.joined ? call.enclosing : call;
+    }
+
+    Context addToContext(Context caller) {
+        return caller.put(TransactionalCall.class, this);
+    }
+
+    <T> Publisher<T> around(Publisher<T> transaction) {
+        return transaction instanceof Mono<T> mono ? mono.doFinally(signal -> onEnd()).contextWrite(this::addToContext)
+                : Flux.from(transaction).doFinally(signal -> onEnd()).contextWrite(this::addToContext);
+    }
+
+    /** Call this before the body runs. */
+    void setJoined(boolean callersTransaction) {
+        joined = callersTransaction;
+    }
+
+    /** Call this with the context of a body that is about to run. */
+    static void markAsStream(ContextView body) {
+        body.<TransactionalCall>getOrEmpty(TransactionalCall.class).ifPresent(TransactionalCall::markAsStream);
+    }
+
+    void markAsStream() {
+        stream = true;
+    }
+
+    boolean hasEnded() {
+        return ended;
+    }
+
+    void add(ReactiveTransactionLocks transaction) {
+        transactions.removeIf(earlier -> earlier.locks().hasEnded());
+        transactions.add(transaction);
+        for (TransactionalCall call = this; call.stream && call.enclosing != null; call = call.enclosing) {
+            call.enclosing.ofStreams.removeIf(TransactionLocks::hasEnded);
+            call.enclosing.ofStreams.add(transaction.locks());
+        }
+        if (ended) {
+            transaction.releaseSoonUnlessCommitting();
+        }
+    }
+
+    /** Returns those of this call and the enclosing ones, innermost first. */
+    List<TransactionLocks> findTransactions() {
+        List<TransactionLocks> found = new ArrayList<>();
+        for (TransactionalCall call = this; call != null; call = call.enclosing) {
+            found.addAll(call.ofStreams);
+            call.transactions.forEach(transaction -> found.add(transaction.locks()));
+        }
+        return found;
+    }
+
+    void onEnd() {
+        ended = true;
+        transactions.forEach(ReactiveTransactionLocks::releaseSoonUnlessCommitting);
+    }
+}
