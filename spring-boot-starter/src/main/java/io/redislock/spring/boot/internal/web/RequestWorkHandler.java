@@ -39,14 +39,11 @@ public final class RequestWorkHandler implements HttpHandler {
         HttpMethod method = request.getMethod();
         boolean awaitsWork = onNetty && !HttpMethod.GET.equals(method) && !HttpMethod.HEAD.equals(method);
         RequestWork work = new RequestWork(awaitsWork);
-        if (awaitsWork) {
-            response.beforeCommit(() -> cancelBeforeFutileWrite(response, work));
-        }
         Mono<Void> handled = delegate.handle(onNetty ? WholeBodyRequest.of(request, work) : request, response);
         return new MonoOperator<Void, Void>(handled) {
             @Override
             public void subscribe(CoreSubscriber<? super Void> server) {
-                source.subscribe(new RequestSubscriber(server, work));
+                source.subscribe(new RequestSubscriber(server, response, work));
             }
         };
     }
@@ -56,7 +53,7 @@ public final class RequestWorkHandler implements HttpHandler {
      * A response without a body does not fail, and further steps may follow it.
      */
     private static Mono<Void> cancelBeforeFutileWrite(ServerHttpResponse response, RequestWork work) {
-        if (work.isAbandoned() && response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE) != null) {
+        if (response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE) != null) {
             work.stopWaiting();
         }
         return Mono.empty();
@@ -65,13 +62,15 @@ public final class RequestWorkHandler implements HttpHandler {
     private static final class RequestSubscriber implements CoreSubscriber<Void>, Subscription {
 
         private final CoreSubscriber<? super Void> server;
+        private final ServerHttpResponse response;
         private final RequestWork work;
         private final Context context;
         private final AtomicBoolean signalled = new AtomicBoolean();
         private Subscription upstream = Operators.emptySubscription();
 
-        RequestSubscriber(CoreSubscriber<? super Void> server, RequestWork work) {
+        RequestSubscriber(CoreSubscriber<? super Void> server, ServerHttpResponse response, RequestWork work) {
             this.server = server;
+            this.response = response;
             this.work = work;
             this.context = work.addToContext(server.currentContext());
         }
@@ -90,6 +89,7 @@ public final class RequestWorkHandler implements HttpHandler {
 
         @Override
         public void cancel() {
+            response.beforeCommit(() -> cancelBeforeFutileWrite(response, work));
             work.onDisconnect(() -> {
                 signalled.set(true);
                 upstream.cancel();
