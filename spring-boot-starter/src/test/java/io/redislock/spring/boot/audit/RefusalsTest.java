@@ -83,6 +83,29 @@ class RefusalsTest {
     }
 
     @Test
+    void cronThatIsAnExpressionNeedsAHoldToo() {
+        runner.withBean(ComputedCron.class).run(context -> assertThat(Refusal.linesOf(context)).singleElement()
+                .asString().contains("ComputedCron.plain", "period in atLeast", "\"repeated-job\""));
+    }
+
+    @Test
+    void quotedPositionIsRefusedButNotAWordThatBeginsLikeAParameter() {
+        runner.withBean(Quoted.class).run(context -> assertThat(Refusal.linesOf(context)).singleElement().asString()
+                .contains("Quoted.byPosition", "outside the quotes"));
+    }
+
+    @Test
+    void namesAllowEveryFormOfAKeyMistake() {
+        runner.withBean(Intended.class).run(context -> {
+            Intended bean = context.getBean(Intended.class);
+            Object instance = new Object();
+
+            assertThat(bean.perInstance(instance).block(Await.PATIENCE)).isEqualTo("cache:" + instance);
+            assertThat(bean.paths(List.of(List.of("a", "b"))).block(Await.PATIENCE)).isEqualTo("a,b");
+        });
+    }
+
+    @Test
     void namesAllowTheCodeSilently(CapturedOutput log) {
         runner.withBean(Intended.class).run(context -> {
             Intended bean = context.getBean(Intended.class);
@@ -232,7 +255,45 @@ class RefusalsTest {
         }
     }
 
+    static class ComputedCron {
+
+        @Scheduled(cron = "#{@schedules.nightly}")
+        @Locked("'plain'")
+        Mono<String> plain() {
+            return heldKey();
+        }
+
+        @Scheduled(cron = "#{@schedules.nightly}")
+        @Locked(value = "'holding'", skipIfBusy = true, atLeast = "12h")
+        Mono<String> holding() {
+            return heldKey();
+        }
+    }
+
+    static class Quoted {
+
+        @Locked(value = "'order:#p0'", skipIfBusy = true)
+        Mono<String> byPosition(String id) {
+            return heldKey();
+        }
+
+        @Locked(value = "'chat:#incidents'", skipIfBusy = true)
+        Mono<String> announce(String incident) {
+            return heldKey();
+        }
+    }
+
     static class Intended {
+
+        @Locked(value = "'cache:' + #cache", suppressWarnings = "identity-key")
+        Mono<String> perInstance(Object cache) {
+            return heldKey();
+        }
+
+        @Locked(keys = "#paths", suppressWarnings = "collection-key")
+        Mono<String> paths(List<List<String>> paths) {
+            return heldKey();
+        }
 
         @Locked(value = "'pay'", waitAtMost = "500", suppressWarnings = {"self-call", "missing-unit"})
         Mono<String> pay() {

@@ -38,8 +38,9 @@ record Job(Method method, Locked locked, JobSchedule schedule, List<String> keys
             boolean turnedOff = locked.skipIfBusy() && (locked.atLeast() + locked.holdAfter()).contains("${");
             if (schedule.hasCron() && !sharesItsLock() && !turnedOff) {
                 findings.report(Mistake.REPEATED_JOB, "this cron job has no minimum hold, so each instance that finds "
-                        + "the lock free runs it again", "To run it once, set skipIfBusy = true, atLeast = \""
-                        + halfThePeriod() + "\", which is half its period, and no waitAtMost.");
+                        + "the lock free runs it again", "To run it once, set skipIfBusy = true, no waitAtMost, and a "
+                        + "hold of half its period" + schedule.shortestPeriod(LONGEST_PERIOD)
+                                .map(period -> ": atLeast = \"" + halfOf(period) + "\".").orElse(" in atLeast."));
             }
         } else if (schedule.mayBeActive() && !wait.isZero() && (!locked.skipIfBusy() || wait.compareTo(hold) >= 0)) {
             findings.report(Mistake.REPEATED_JOB, schedule.isActive() && wait.compareTo(hold) >= 0,
@@ -48,8 +49,8 @@ record Job(Method method, Locked locked, JobSchedule schedule, List<String> keys
         }
     }
 
-    private String halfThePeriod() {
-        long millis = schedule.shortestPeriod(LONGEST_PERIOD).orElse(LONGEST_PERIOD).toMillis() / 2;
+    private static String halfOf(Duration period) {
+        long millis = period.toMillis() / 2;
         return millis % 3_600_000 == 0 ? millis / 3_600_000 + "h" : millis % 60_000 == 0 ? millis / 60_000 + "m"
                 : millis % 1000 == 0 ? millis / 1000 + "s" : millis + "ms";
     }

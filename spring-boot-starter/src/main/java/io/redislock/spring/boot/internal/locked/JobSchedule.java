@@ -36,6 +36,8 @@ final class JobSchedule {
     private boolean drifts;
     /** Whether a trigger is a SpEL expression, which may disable it, or has a mistake that Spring reports itself. */
     private boolean unreadable;
+    /** Whether a cron is a SpEL expression that shows no way to disable it. */
+    private boolean computesCron;
 
     JobSchedule(Method method, UnaryOperator<String> placeholders) {
         for (Scheduled trigger : getMergedRepeatableAnnotations(method, Scheduled.class, Schedules.class)) {
@@ -53,6 +55,7 @@ final class JobSchedule {
 
     private void add(Scheduled trigger, UnaryOperator<String> placeholders) {
         String cron = placeholders.apply(trigger.cron());
+        computesCron |= cron.contains("#{") && !cron.contains("'-'") && !cron.contains("CRON_DISABLED");
         if (cron.isEmpty()) {
             drifts = true;
             String rate = trigger.fixedRate() > 0 ? Long.toString(trigger.fixedRate())
@@ -73,7 +76,7 @@ final class JobSchedule {
     }
 
     boolean hasCron() {
-        return !crons.isEmpty();
+        return computesCron || !crons.isEmpty();
     }
 
     boolean isActive() {

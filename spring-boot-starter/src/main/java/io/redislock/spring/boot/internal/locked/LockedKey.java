@@ -8,6 +8,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
@@ -44,8 +45,6 @@ final class LockedKey {
 
     private static final List<String> ALWAYS_KNOWN = List.of("this", "root");
     private static final TypeDescriptor TEXT = TypeDescriptor.valueOf(String.class);
-    private static final String LOCK_EACH = "To lock each element, write keys = \"#ids.!['order:' + #this]\".";
-    private static final String OUTSIDE_THE_QUOTES = "Write arguments outside the quotes: 'order:' + #id.";
     private static final String NO_BEANS_OR_PROPERTIES = "Keys cannot use beans or properties. Set "
             + "redislock.key-prefix for a prefix that all keys share, or build the key in code and call withLock.";
     private static final String NO_NAMES = "Compile with the option -parameters, or write #a0 for the first argument. "
@@ -137,9 +136,6 @@ final class LockedKey {
         List<String> keys = new ArrayList<>();
         for (Object element : elements(expression.getValue(context))) {
             String key = (String) parts.convertValue(element, TypeDescriptor.forObject(element), TEXT);
-            if (parts.hasConvertedCollectionToText()) {
-                throw badKey("joins a collection or an array into one key. " + LOCK_EACH, null);
-            }
             keys.add(checked(key, context, parts));
         }
         return keys;
@@ -157,13 +153,10 @@ final class LockedKey {
             throw badKey("is null: " + expression.getExpressionString(), null);
         }
         for (Class<?> type : parts.findClassesWithoutToString(key)) {
-            String remedy = "Use a property that identifies it, such as #order.id, or implement toString().";
-            if (KeyExpressionMistakeDetector.usesObjectDefaultMethod(type, "hashCode")) {
-                throw badKey("contains a " + type.getTypeName()
-                        + ", which has no toString(): each instance would have a lock of its own. " + remedy, null);
-            }
-            warnOfKey(type.getTypeName() + " has no toString(), so the key contains its hash code, which may "
-                    + "differ between processes", remedy);
+            report(Mistake.IDENTITY_KEY, KeyExpressionMistakeDetector.usesObjectDefaultMethod(type, "hashCode"),
+                    type.getTypeName() + " has no toString(), so the key contains its hash code, which may differ "
+                            + "between instances or processes that mean the same lock",
+                    "Use a property that identifies it, such as #order.id, or implement toString().");
         }
         for (Class<?> type : parts.findClassesWithIdentityHash(key)) {
             report(Mistake.IDENTITY_KEY, true, "the key contains the identity hash of a " + type.getTypeName()
@@ -187,7 +180,8 @@ final class LockedKey {
                 + "another lock", "Call name(), which keeps this key, or toString(), and do the same everywhere."));
         if (parts.mayHaveConvertedCollectionToText()) {
             report(Mistake.COLLECTION_KEY, parts.hasConvertedCollectionToText(),
-                    "a collection or an array is joined into one key, so its elements are not locked", LOCK_EACH);
+                    "a collection or an array is joined into one key, so its elements are not locked",
+                    "To lock each element, write keys = \"#ids.!['order:' + #this]\".");
         }
         return key;
     }
@@ -306,32 +300,30 @@ final class LockedKey {
     }
 
     private void checkMeantLiterally(String literal, List<String> variables) {
-        String finding = WireText.shown(literal) + " in the key is taken literally";
+        List<String> quoted = positions.keySet().stream().filter(name -> hasVariable(name, literal)).toList();
         boolean constantInBraces = variables.stream().noneMatch(positions::containsKey) // else a hash tag
-                && allNames().anyMatch(name -> isInBraces(name, literal));
-        boolean dropsCalls = skipIfBusy && (constantInBraces
-                || allNames().anyMatch(name -> literal.contains("#" + name) && !variables.contains(name)));
-        if (hasPlaceholder(literal)) {
-            report(Mistake.LITERAL_KEY, dropsCalls, finding, NO_BEANS_OR_PROPERTIES);
-        } else if (literal.contains("#{") || allNames().anyMatch(name -> literal.contains("#" + name))) {
-            report(Mistake.LITERAL_KEY, dropsCalls, finding, OUTSIDE_THE_QUOTES);
-        } else if (constantInBraces) {
-            report(Mistake.LITERAL_KEY, dropsCalls, finding + ", so all calls share one lock", OUTSIDE_THE_QUOTES);
+                && Stream.concat(names.stream(), annotatedNames.stream()).anyMatch(name -> isInBraces(name, literal));
+        if (constantInBraces || !quoted.isEmpty() || literal.contains("#{") || literal.contains("${")) {
+            report(Mistake.LITERAL_KEY, skipIfBusy && (constantInBraces || !variables.containsAll(quoted)),
+                    WireText.shown(literal) + " in the key is taken literally"
+                            + (constantInBraces ? ", so all calls share one lock" : ""),
+                    hasPlaceholder(literal) ? NO_BEANS_OR_PROPERTIES
+                            : "Write arguments outside the quotes: 'order:' + #id.");
         }
     }
 
     /** Whether the text has a property's placeholder, or an embedded expression that is not about an argument. */
     private boolean hasPlaceholder(String text) {
         return text.contains("${") || text.contains("#{")
-                && positions.keySet().stream().noneMatch(name -> text.contains("#" + name) || isInBraces(name, text));
+                && positions.keySet().stream().noneMatch(name -> hasVariable(name, text) || isInBraces(name, text));
     }
 
     private boolean refersToBean() {
         return nodes(expression.getAST()).anyMatch(BeanReference.class::isInstance);
     }
 
-    private Stream<String> allNames() {
-        return Stream.concat(names.stream(), annotatedNames.stream());
+    private static boolean hasVariable(String name, String text) {
+        return Pattern.compile(Pattern.quote("#" + name) + "(?![a-z0-9])").matcher(text).find();
     }
 
     private static boolean isInBraces(String name, String literal) {
