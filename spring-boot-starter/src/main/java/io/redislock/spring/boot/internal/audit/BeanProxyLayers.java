@@ -79,7 +79,7 @@ record BeanProxyLayers(List<Object> layers) {
     private static boolean canOverride(Class<?> subclass, Method method) {
         int modifiers = method.getModifiers();
         Class<?> declaring = method.getDeclaringClass();
-        return (modifiers & (Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL)) == 0
+        return MethodReflection.isOverridable(method)
                 && (Modifier.isPublic(modifiers) || Modifier.isProtected(modifiers)
                         || declaring.getClassLoader() == subclass.getClassLoader()
                                 && declaring.getPackageName().equals(subclass.getPackageName()));

@@ -84,7 +84,7 @@ final class LockedBeanChecks {
      * @param subclassed whether the proxy is a subclass. Any other can be called only through its interfaces.
      */
     private void checkCallsOnThis(Class<?> type, boolean subclassed, Map<Method, LockedAnnotationDeclaration> locks) {
-        SelfInvocationFinder finder = new SelfInvocationFinder(type, subclassed);
+        SelfInvocationFinder finder = new SelfInvocationFinder(type, subclassed, locks.values());
         finder.findSelfCalls().forEach(call -> findingsOf(call.lock()).report(Mistake.SELF_CALL,
                 (call.caller() instanceof Method caller ? ClassUtils.getQualifiedMethodName(caller)
                         : "the constructor of " + call.caller().getName())

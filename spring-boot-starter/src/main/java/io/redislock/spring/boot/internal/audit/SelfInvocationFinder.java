@@ -53,10 +53,10 @@ final class SelfInvocationFinder {
     private final Map<String, Optional<ClassReader>> classFiles = new HashMap<>();
 
     /** @param proxiedBySubclass whether the bean's proxy is a CGLIB subclass */
-    SelfInvocationFinder(Class<?> type, boolean proxiedBySubclass) {
+    SelfInvocationFinder(Class<?> type, boolean proxiedBySubclass, Collection<LockedAnnotationDeclaration> locks) {
         this.proxiedBySubclass = proxiedBySubclass;
         this.type = type;
-        this.declarations = LockedAnnotationDeclaration.findAllIn(type).values();
+        this.declarations = locks;
         this.methods = MethodReflection.allMethodsInHierarchy(type).stream().filter(method -> !method.isBridge())
                 .toList();
         this.hierarchyNames = MethodReflection.typeHierarchy(type).stream().map(Type::getInternalName)

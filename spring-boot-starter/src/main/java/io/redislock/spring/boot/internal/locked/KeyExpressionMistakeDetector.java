@@ -185,19 +185,19 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
      */
     List<Field> findBoxedValueClassFields(List<String> keys) {
         // The search is skipped without a sign of a value class. If the expression calls toString() itself, SpEL
-        // converts nothing, and the key's text is the only sign.
-        if (!KotlinValueClassKeyInspector.anyKeyResemblesValueClass(keys)
+        // converts nothing, and the only sign is the parenthesis of Kotlin's generated text.
+        if (!String.join("", keys).contains("(")
                 && !anyConvertedTypeMatches(KotlinValueClassKeyInspector::isValueClass)) {
             return List.of();
         }
         return reachableObjects().filter(value -> KotlinValueClassKeyInspector.isValueClass(value.getClass()))
+                .filter(box -> keys.stream().anyMatch(key -> key.contains(box.toString())))
                 .map(KotlinValueClassKeyInspector::new)
-                .filter(box -> box.isToStringInAnyKey(keys))
                 .flatMap(KotlinValueClassKeyInspector::fieldsWithDifferentToString)
                 .toList();
     }
 
-    private static boolean tryMakeInstanceFieldAccessible(Field field) {
+    static boolean tryMakeInstanceFieldAccessible(Field field) {
         return !Modifier.isStatic(field.getModifiers()) && field.trySetAccessible();
     }
 

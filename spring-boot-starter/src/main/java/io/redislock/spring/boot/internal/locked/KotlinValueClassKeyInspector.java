@@ -2,7 +2,6 @@ package io.redislock.spring.boot.internal.locked;
 
 import java.lang.reflect.Field;
 import java.lang.reflect.Method;
-import java.lang.reflect.Modifier;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -48,19 +47,10 @@ record KotlinValueClassKeyInspector(Object box) {
         }
     }
 
-    /** A cheap first test, which looks for the parenthesis of Kotlin's generated {@code toString()}. */
-    static boolean anyKeyResemblesValueClass(List<String> keys) {
-        return String.join("", keys).contains("(");
-    }
-
-    boolean isToStringInAnyKey(List<String> keys) {
-        return keys.stream().anyMatch(key -> key.contains(box.toString()));
-    }
-
     /** A box that has the same {@code toString()} as its value gives the same key, and is no mistake. */
     Stream<Field> fieldsWithDifferentToString() {
         return Stream.of(box.getClass().getDeclaredFields())
-                .filter(field -> !Modifier.isStatic(field.getModifiers()) && field.trySetAccessible())
+                .filter(KeyExpressionMistakeDetector::tryMakeInstanceFieldAccessible)
                 .filter(field -> !box.toString().equals(String.valueOf(ReflectionUtils.getField(field, box))));
     }
 }

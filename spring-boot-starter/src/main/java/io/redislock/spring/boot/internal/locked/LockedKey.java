@@ -9,7 +9,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Pattern;
-import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 import io.redislock.internal.protocol.KeyChange;
@@ -268,14 +267,13 @@ final class LockedKey {
     }
 
     private static Stream<SpelNode> nodes(SpelNode node) {
-        return Stream.concat(Stream.of(node),
-                IntStream.range(0, node.getChildCount()).mapToObj(node::getChild).flatMap(LockedKey::nodes));
+        return Stream.concat(Stream.of(node), UnresolvableReferenceFinder.children(node).flatMap(LockedKey::nodes));
     }
 
     /** The parts of a concatenation. */
     private static Stream<SpelNode> operands(SpelNode node) {
-        return !(node instanceof OpPlus) ? Stream.of(node)
-                : IntStream.range(0, node.getChildCount()).mapToObj(node::getChild).flatMap(LockedKey::operands);
+        return node instanceof OpPlus ? UnresolvableReferenceFinder.children(node).flatMap(LockedKey::operands)
+                : Stream.of(node);
     }
 
     private void requireArgument(String name) {

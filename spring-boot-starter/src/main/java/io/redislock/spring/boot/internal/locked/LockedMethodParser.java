@@ -5,7 +5,6 @@ import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
 import io.redislock.spring.boot.internal.Refusals;
 import java.lang.reflect.Method;
-import java.lang.reflect.Modifier;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -28,15 +27,11 @@ record LockedMethodParser(LazyLocksBeanLookup locks, Environment environment, Re
         }
     }
 
-    static boolean isOverridable(Method method) {
-        return (method.getModifiers() & (Modifier.PRIVATE | Modifier.STATIC | Modifier.FINAL)) == 0;
-    }
-
     private LockedMethod parse(LockedAnnotationDeclaration declaration, Findings findings) {
         Method method = declaration.method();
         Locked locked = declaration.locked();
         ReactiveAdapter adapter = LockedReturnTypeChecks.requireLazyResult(method, locked.skipIfBusy(), findings);
-        if (!isOverridable(method)) {
+        if (!MethodReflection.isOverridable(method)) {
             throw findings.invalid("the method is private, static or final, so Spring cannot put a lock around it",
                     "Make it a method that a subclass could override; in Kotlin, open.", null);
         }

@@ -90,7 +90,7 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
         if (!declared.isEmpty() && on.getAsBoolean()) {
             declared.forEach((method, lock) -> found.put(method, methods.computeIfAbsent(lock, parser::parse)));
             jobsAmong(found).forEach(job -> SkippedRetryCheck.check(job, type));
-            if (!declared.values().stream().allMatch(lock -> LockedMethodParser.isOverridable(lock.method()))) {
+            if (!declared.values().stream().allMatch(lock -> MethodReflection.isOverridable(lock.method()))) {
                 throw refusals().failure(); // no proxy could keep the rest of the startup from calling it unlocked
             }
         }

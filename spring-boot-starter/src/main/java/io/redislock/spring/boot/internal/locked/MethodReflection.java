@@ -76,6 +76,10 @@ public final class MethodReflection {
         return (method.getModifiers() & (Modifier.PRIVATE | Modifier.STATIC)) == 0;
     }
 
+    public static boolean isOverridable(Method method) {
+        return isVirtual(method) && !Modifier.isFinal(method.getModifiers());
+    }
+
     /**
      * Compares a parameter after resolving type variables for {@code type}. For example, {@code run(Long)} matches
      * {@code run(T)} if {@code type} binds {@code T} to {@code Long}. In a Kotlin class, {@code run(long)} matches too,
@@ -103,7 +107,7 @@ public final class MethodReflection {
      */
     private static boolean isKotlinJvmOverload(Method method) {
         return Modifier.isFinal(method.getModifiers()) && !Modifier.isStatic(method.getModifiers())
-                && KotlinDetector.isKotlinReflectPresent() && KotlinDetector.isKotlinType(method.getDeclaringClass())
+                && ParameterNames.isKnownToKotlin(method)
                 && declaredMethodsOrEmpty(method.getDeclaringClass())
                         .anyMatch(other -> other.getName().equals(method.getName() + "$default"))
                 && new KotlinReflectionParameterNameDiscoverer().getParameterNames(method) == null;

@@ -56,7 +56,7 @@ final class UnresolvableReferenceFinder {
         return ((SpelNodeImpl) step).isNullSafe();
     }
 
-    private static Stream<SpelNode> children(SpelNode node) {
+    static Stream<SpelNode> children(SpelNode node) {
         return IntStream.range(0, node.getChildCount()).mapToObj(node::getChild);
     }
 }
