@@ -63,8 +63,7 @@ final class BlockingTransactionLocks implements TransactionSynchronization, Prio
         if (!isWritable() || CallContext.isForPipeline(context)) {
             return innermost == null ? null : new Enclosing(null, chainFrom(innermost));
         }
-        SpringTransactionFinder.refuseSnapshot(
-                TransactionSynchronizationManager.getCurrentTransactionIsolationLevel(), key);
+        SnapshotIsolation.refuse(TransactionSynchronizationManager.getCurrentTransactionIsolationLevel(), key);
         if (innermost == null || innermost.suspended || innermost.locks.hasEnded()) {
             innermost = new BlockingTransactionLocks(innermost);
             TransactionSynchronizationManager.registerSynchronization(innermost);

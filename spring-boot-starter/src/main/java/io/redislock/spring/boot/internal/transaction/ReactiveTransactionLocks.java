@@ -50,7 +50,7 @@ final class ReactiveTransactionLocks implements TransactionSynchronization, Prio
             }
             return others.isEmpty() ? null : new Enclosing(null, others.stream().distinct().toList());
         }
-        SpringTransactionFinder.refuseSnapshot(transaction.getCurrentTransactionIsolationLevel(), key);
+        SnapshotIsolation.refuse(transaction.getCurrentTransactionIsolationLevel(), key);
         TransactionLocks own = findOrAdd(callbacks, call).locks;
         return new Enclosing(own, others.stream().filter(other -> other != own).distinct().toList());
     }
