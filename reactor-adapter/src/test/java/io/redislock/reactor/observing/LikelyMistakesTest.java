@@ -44,17 +44,10 @@ class LikelyMistakesTest {
     void aBlockingFunctionReturnsAPublisher() {
         Mono<String> save = Mono.fromSupplier(() -> "saved");
 
-        assertThat(locks.withLockCallable(key, lock -> save).repeat(2).blockLast(Await.PATIENCE)).isSameAs(save);
-
-        assertThat(log.naming(key)).singleElement().asString().contains("WARN", "after the release", "withLock");
-    }
-
-    @Test
-    void eachFunctionUnderSeveralKeysIsReported() {
-        locks.withLocksCallable(List.of(key), held -> Mono.never()).block(Await.PATIENCE);
-        locks.withLocksCallable(List.of(key), held -> new CompletableFuture<>()).block(Await.PATIENCE);
-
-        assertThat(log.naming(key)).hasSize(2);
+        assertThatThrownBy(() -> locks.withLockCallable(key, lock -> save).block(Await.PATIENCE))
+                .hasMessageContainingAll(key, "without the lock", "withLock");
+        assertThatThrownBy(() -> locks.withLocksCallable(List.of(key), held -> save).block(Await.PATIENCE))
+                .hasMessageContainingAll(key, "without the lock", "withLock");
     }
 
     @Test

@@ -62,11 +62,11 @@ class QueueBackoffTest {
     void denialIsLoggedOnceAndAnOutageIsNot() {
         try (LoggedLines log = new LoggedLines()) {
             failFor("LOADING Redis is loading the dataset in memory", Duration.ofMinutes(1));
-            assertThat(log.with("ProcessQueues")).isEmpty();
+            assertThat(log.with("not fair")).isEmpty();
 
             failFor("NOPERM No permissions to access a key", Duration.ofMinutes(1));
 
-            assertThat(log.with("ProcessQueues")).singleElement().asString().contains("WARN", "NOPERM");
+            assertThat(log.with("not fair")).singleElement().asString().contains("WARN", "NOPERM");
         }
     }
 

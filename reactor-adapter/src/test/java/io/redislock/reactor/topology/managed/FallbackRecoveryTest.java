@@ -91,12 +91,12 @@ class FallbackRecoveryTest {
                 ReactiveRedisLocks locks = deployment.locks(Deployment.uriForUser("locks", server.uri()));
                 awaitMode(locks, "client tracking");
                 LongWait wait = LongWait.begin(locks, KEY);
-                Await.until("the denial is logged", () -> log.with("ProcessQueues").size() >= instances);
+                Await.until("the denial is logged", () -> log.with("not fair").size() >= instances);
                 wait.giveUp();
                 locks.close().block(Await.PATIENCE);
             }
 
-            assertThat(log.with("ProcessQueues")).hasSize(2)
+            assertThat(log.with("not fair")).hasSize(2)
                     .allSatisfy(line -> assertThat(line).contains("WARN", "not fair", "NOPERM"));
         }
     }

@@ -198,7 +198,7 @@ internal class LockInsideTransactionTest {
     @Test
     fun permitsAndReadOnlyOrUnseenTransactionsReleaseAtOnce(output: CapturedOutput) = LedgerApplication.run {
         val body = locks.withLock(KEY) { Mono.just(0) }.then(isHeld())
-        val permit = locks.withLock(KEY, locks.defaults().permits(2)) { Mono.just(0) }.then(isHeld())
+        val permit = locks.withLock("pool", locks.defaults().permits(2)) { Mono.just(0) }.then(isHeld("pool"))
 
         assertThat(required.mono(inTransaction(body) { isReadOnly = true }).block(Await.PATIENCE)!!).isEqualTo(0)
         assertThat(FlushedLog.read(output)).doesNotContain("is acquired inside")

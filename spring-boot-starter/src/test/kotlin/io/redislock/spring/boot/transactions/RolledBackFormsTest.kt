@@ -60,7 +60,7 @@ class RolledBackFormsTest {
             last { loseAndWrite() }
             handle.release().block()
         }),
-        BEFORE_THE_LOCK(false, {
+        BEFORE_THE_LOCK(true, {
             last {
                 database.transaction {
                     database.write()

@@ -511,7 +511,8 @@ class StoreCallTest {
             ClientResources resources = stub(ClientResources.class,
                     Map.of("tracing", Tracing.disabled(), "eventExecutorGroup", ImmediateEventExecutor.INSTANCE));
             return stub(StatefulRedisConnection.class, Map.of("getOptions", ClientOptions.create(), "isOpen", true,
-                    "getResources", resources, "closeAsync", CompletableFuture.completedFuture(null)));
+                    "getResources", resources, "getTimeout", Duration.ofMinutes(1),
+                    "closeAsync", CompletableFuture.completedFuture(null)));
         }
 
         private <T> T stub(Class<T> type, Map<String, Object> results) {
