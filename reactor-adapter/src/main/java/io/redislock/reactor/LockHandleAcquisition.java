@@ -82,22 +82,28 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
         CallContext.MultiKeyCallbacks multiKeyPart = call.multiKeyCallbacks();
         TransactionFinder.Enclosing transactions = TransactionLocks.findAround(context, waiter.key(), options);
         if (transactions == null) {
-            return borrowOrAcquire(multiKeyPart != null, context);
+            return borrowOrAcquire(multiKeyPart, context);
         }
         boolean nested = call.isInsideRunningWork();
         return new AcquisitionInTransaction(leaseServices, waiter.key(), options, engine.time(), context,
-                Mono.defer(() -> borrowOrAcquire(multiKeyPart != null, context)).map(LockHandle.class::cast),
+                Mono.defer(() -> borrowOrAcquire(multiKeyPart, context)).map(LockHandle.class::cast),
                 multiKeyPart == null ? () -> { } : multiKeyPart::onWaitStarted)
                 .acquire(transactions).flatMap(lock -> emitUnlessClosing((LockHandle) lock, nested, context));
     }
 
-    private Mono<RedisLock> borrowOrAcquire(boolean oneOfSeveral, ContextView context) {
+    private Mono<RedisLock> borrowOrAcquire(CallContext.@Nullable MultiKeyCallbacks multiKeyPart, ContextView context) {
         RequestWork request = RequestWork.of(context);
-        RedisLock lent = request == null ? null : new ReentrantJoinAndDeadlockCheck(leaseServices, waiter.key(),
-                options).borrowFromResponse(request, context);
-        if (lent != null) {
-            return emitUnlessClosing(lent, true, context);
+        if (request == null || !request.responseLocks().keeps(leaseServices, waiter.key())) {
+            return acquire(multiKeyPart != null);
         }
+        return new ReentrantJoinAndDeadlockCheck(leaseServices, waiter.key(), options)
+                .borrowFromResponse(request.responseLocks(), engine.time(),
+                        multiKeyPart == null ? () -> { } : multiKeyPart::onWaitStarted, context)
+                .flatMap(lent -> emitUnlessClosing(lent, true, context))
+                .switchIfEmpty(Mono.defer(() -> acquire(multiKeyPart != null)));
+    }
+
+    private Mono<RedisLock> acquire(boolean oneOfSeveral) {
         return table.acquire(waiter).map(lease -> {
             LockHandle handle = new LockHandle(lease);
             lease.renewWhileReachable(handle, oneOfSeveral);

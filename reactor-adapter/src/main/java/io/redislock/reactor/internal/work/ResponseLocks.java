@@ -5,7 +5,7 @@ import io.redislock.internal.protocol.LockKey;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
-import java.util.function.Predicate;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
@@ -22,8 +22,9 @@ import reactor.util.context.ContextView;
  * own. The handler's call ends as usual, and the keys stay locked.
  *
  * <p>The request must not wait for its own response. It may lock such a key again in the body, in a filter, or after it
- * has dropped the result. That call borrows the lease. If it cannot, because it needs another kind of lock or another
- * call has borrowed the lease, the response gives the key up.
+ * has dropped the result. Such calls borrow the lease, one at a time. A call that needs another kind of lock is refused
+ * if the body is a publisher, whose remaining steps would otherwise run unlocked. For any other body, such as a file,
+ * the response gives the key up.
  */
 public final class ResponseLocks {
 
@@ -41,11 +42,13 @@ public final class ResponseLocks {
     /**
      * Keeps the locks of running work, but not those that enclose it. Returns false if it has none that the library
      * itself has granted.
+     *
+     * @param publisher whether the body is known to be a publisher
      */
-    public boolean keep(WorkScope handler) {
+    public boolean keep(WorkScope handler, boolean publisher) {
         List<UndecoratedGrantedLock> grants = handler.ownGrants();
         for (UndecoratedGrantedLock grant : grants) {
-            KeptLock added = add(grant);
+            KeptLock added = add(grant, publisher);
             if (added != null) {
                 added.steps.watch(abort);
             }
@@ -53,8 +56,13 @@ public final class ResponseLocks {
         return !grants.isEmpty();
     }
 
-    private synchronized @Nullable KeptLock add(UndecoratedGrantedLock grant) {
-        if (ended || find(grant.issuer(), grant.lockKey()) != null) {
+    private synchronized @Nullable KeptLock add(UndecoratedGrantedLock grant, boolean publisher) {
+        if (ended) {
+            return null;
+        }
+        KeptLock earlier = find(grant.issuer(), grant.lockKey());
+        if (earlier != null) {
+            earlier.forPublisher |= publisher;
             return null;
         }
         WorkScope response = WorkScope.withoutEnclosingWork();
@@ -63,21 +71,35 @@ public final class ResponseLocks {
             return null; // The handler has released it.
         }
         KeptLock added = new KeptLock(response, joined);
+        added.forPublisher = publisher;
         kept.add(added);
         return added;
     }
 
-    /** Returns a handle on a kept lease, or {@code null} if the call has to acquire the key itself. */
+    public synchronized boolean keeps(Object issuer, LockKey key) {
+        return find(issuer, key) != null;
+    }
+
+    /**
+     * Returns a handle on a kept lease, or {@code null} if the key is not kept, or another call has borrowed it.
+     *
+     * @param refusal returns the error for a call that cannot share the given lease, or else {@code null}
+     */
     public @Nullable UndecoratedGrantedLock lendOrGiveUp(Object issuer, LockKey key,
-            Predicate<UndecoratedGrantedLock> suitable, ContextView acquisition) {
+            Function<UndecoratedGrantedLock, @Nullable RuntimeException> refusal, ContextView acquisition) {
         KeptLock found;
         synchronized (this) {
             found = find(issuer, key);
             if (found == null) {
                 return null;
             }
-            if ((found.lock.options().isReadLock() || !found.lock.hasOtherHolders()) && suitable.test(found.lock)) {
-                return found.lock.join(acquisition);
+            RuntimeException refused = refusal.apply(found.lock);
+            if (refused == null) {
+                return found.lock.options().isReadLock() || !found.lock.hasOtherHolders()
+                        ? found.lock.join(acquisition) : null;
+            }
+            if (found.forPublisher) {
+                throw refused;
             }
             kept.remove(found);
         }
@@ -117,6 +139,7 @@ public final class ResponseLocks {
         final UndecoratedGrantedLock lock;
         final WorkProtocol steps;
         final Sinks.Empty<Void> released = Sinks.empty();
+        boolean forPublisher;
 
         KeptLock(WorkScope response, UndecoratedGrantedLock lock) {
             this.lock = lock;

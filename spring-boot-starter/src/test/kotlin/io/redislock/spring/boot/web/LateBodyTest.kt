@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.web
 
+import io.redislock.LockNotAcquiredException
 import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.spring.boot.support.FlushedLog
 import io.redislock.spring.boot.support.WebFluxApplication
@@ -29,6 +30,7 @@ import org.junit.jupiter.api.extension.ExtendWith
 import org.junit.jupiter.api.io.TempDir
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.EnumSource
+import org.junit.jupiter.params.provider.ValueSource
 import org.springframework.boot.test.system.CapturedOutput
 import org.springframework.boot.test.system.OutputCaptureExtension
 import org.springframework.context.annotation.AnnotatedBeanDefinitionReader
@@ -190,6 +192,41 @@ internal class LateBodyTest {
 
         assertThat(send().get().statusCode()).isEqualTo(200)
         assertThat(balance).hasValue(20)
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = [false, true])
+    fun bodyKeepsTheKeyAfterParallelCalls(reentrant: Boolean) {
+        val balance = AtomicInteger()
+        val options = locks.defaults().let { if (reentrant) it.reentrant() else it }
+        val lookUp = locks.withLock(id, options) { Mono.delay(Duration.ofMillis(1)) }
+        val deposit = Mono.zip(lookUp, lookUp).map { balance.get() }.delayElement(Duration.ofMillis(10))
+            .map { balance.set(it + 1).toString() }
+        answer { reports.publisher(id, deposit.flux()) }
+
+        val statuses = List(30) { send() }.map { it.get().statusCode() }
+
+        assertThat(statuses).containsOnly(200)
+        assertThat(balance).hasValue(30)
+    }
+
+    @Test
+    fun callInTheBodyIsBusyWhileAnotherHasItsTurn() {
+        val holder = locks.withLock(id) { Mono.never<String>() }
+        val second = locks.withLock(id, locks.defaults().noWait()) { Mono.just("ran ") }
+            .onErrorReturn(LockNotAcquiredException::class.java, "busy ")
+        answer { reports.publisher(id, Flux.concat(Mono.firstWithSignal(holder, second), heldOrFree)) }
+
+        assertThat(send().get().body()).isEqualTo("busy held")
+    }
+
+    @Test
+    fun callThatNeedsMoreThanTheBodyHoldsIsRefused() {
+        val fenced = locks.withLock(id, locks.defaults().fenced()) { Mono.just("ran") }
+            .onErrorResume(IllegalStateException::class.java) { Mono.just("${it.message} ") }
+        answer { reports.publisher(id, Flux.concat(fenced, heldOrFree)) }
+
+        assertThat(send().get().body()).contains("Add fenced() to the handler's call").endsWith("held")
     }
 
     @Test

@@ -81,7 +81,10 @@ record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean refuses)
         boolean publisher = alwaysLate
                 || ReactiveAdapterRegistry.getSharedInstance().getAdapter(content.getClass()) != null;
         RequestWork request = RequestWork.of(work);
-        if ((!publisher && !mayBeReadLater(content)) || (request != null && request.responseLocks().keep(scope))) {
+        if (!publisher && !mayBeReadLater(content)) {
+            return;
+        }
+        if (request != null && request.responseLocks().keep(scope, publisher)) {
             return;
         }
         if (publisher) {
