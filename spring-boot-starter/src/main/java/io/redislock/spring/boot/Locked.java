@@ -24,7 +24,7 @@ import org.springframework.aot.hint.annotation.Reflective;
  * {@link io.redislock.reactor.ReactiveRedisLocks#withLock(String, LockOptions, java.util.function.Function) withLock}.
  *
  * <p>A WebFlux handler whose response body is read later, such as a publisher or a file, keeps its lock until that body
- * has been written. A disconnect then frees the lock, and a loss aborts the response.
+ * has been written. A disconnect waits for that body only if it is a {@code Mono}, and a loss aborts the response.
  *
  * <p>With {@code @Transactional} on the same method, a reactive transaction begins when the lock is held, and has ended
  * before the lock is released. A loss also rolls back a JDBC or JPA transaction in the method's coroutine. In a

@@ -52,6 +52,7 @@ public final class RequestWork {
     private volatile boolean ended;
     @GuardedBy("this")
     private final List<Entry> running = new ArrayList<>();
+    private final Disposable.Swap responseBody = Disposables.swap();
     /** Set once, under the monitor. */
     private volatile @Nullable Disconnect disconnect;
 
@@ -115,6 +116,11 @@ public final class RequestWork {
         cancelIf(() -> true);
     }
 
+    /** Says that the response is being written. That matters only at a disconnect, and afterwards. */
+    public void onCommit() {
+        responseBody.dispose();
+    }
+
     /** Call this when the request has completed or failed. */
     public void onEnd() {
         ended = true;
@@ -145,7 +151,8 @@ public final class RequestWork {
     }
 
     private synchronized boolean tryHoldBack(Disconnect left) {
-        boolean late = left.cancel != null && left.grace != null && left.grace.get().isNegative() && !isHandleInUse();
+        boolean late = left.cancel != null && left.grace != null && left.grace.get().isNegative()
+                && !isUnscopedWorkRunning();
         left.holdsBackCall |= late;
         return late;
     }
@@ -158,7 +165,7 @@ public final class RequestWork {
     /**
      * Records work from its start until the result is disposed.
      *
-     * @param scope {@code null} for the work of Reactor's {@code usingWhen}
+     * @param scope {@code null} for the work of Reactor's {@code usingWhen}, and for a response body
      */
     public Disposable track(String key, Duration expiry, TimeSource time, boolean awaited, @Nullable WorkScope scope) {
         markBegun();
@@ -170,6 +177,12 @@ public final class RequestWork {
             running.add(entry);
         }
         return entry;
+    }
+
+    /** Records a locked handler's body with a single value, which is work until the response has that value. */
+    public void awaitUntilCommit(WorkScope handler) {
+        LockProtectingWork lock = Objects.requireNonNull(handler.protectingLock(), "running");
+        responseBody.update(track(lock.key(), handler.expiryOptionOfLastLock(), handler.time(), true, null));
     }
 
     /**
@@ -193,7 +206,7 @@ public final class RequestWork {
             if (!running.remove(entry) || left == null) {
                 return;
             }
-            if (left.grace == null && entry.awaited && !entry.nested && !isHandleInUse()) {
+            if (left.grace == null && entry.awaited && !entry.nested && !isUnscopedWorkRunning()) {
                 left.grace = entry.time.startCountdown(Collections.min(List.of(GRACE_PERIOD, left.limit.dividedBy(2))));
             }
         }
@@ -202,8 +215,8 @@ public final class RequestWork {
 
     // ---- cancelling ------------------------------------------------------------------------------------------------
 
-    /** The work of Reactor's {@code usingWhen} has no scope, so any call of the request may be nested in it. */
-    private synchronized boolean isHandleInUse() {
+    /** Any call of the request may be nested in work that has no scope. */
+    private synchronized boolean isUnscopedWorkRunning() {
         return running.stream().anyMatch(entry -> entry.scope == null);
     }
 

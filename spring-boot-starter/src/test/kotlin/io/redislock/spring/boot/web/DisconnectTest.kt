@@ -29,6 +29,8 @@ import org.springframework.context.annotation.AnnotatedBeanDefinitionReader
 import org.springframework.http.server.reactive.HttpHandlerDecoratorFactory
 import org.springframework.mock.http.server.reactive.MockServerHttpRequest
 import org.springframework.mock.http.server.reactive.MockServerHttpResponse
+import reactor.core.publisher.Flux
+import reactor.netty.ByteBufFlux
 import reactor.netty.http.HttpProtocol
 
 /** Clients that leave a WebFlux application, which has set no option, in the middle of a request. */
@@ -90,6 +92,16 @@ internal class DisconnectTest {
         assertThat(order.steps).containsExactly("charge", "receipt")
     }
 
+    @Test
+    fun singleResultInTheResponseOfALockedHandlerIsChargedOnce() {
+        leave("POST /respond/annotated")
+        val retry = send("/respond/annotated")
+        order.proceed.complete(Unit)
+
+        assertThat(retry).succeedsWithin(Await.PATIENCE).isEqualTo("receipt")
+        assertThat(order.steps).containsExactly("charge", "receipt")
+    }
+
     @ParameterizedTest
     @ValueSource(strings = ["PUT", "PATCH", "DELETE"])
     fun nextCallerWaitsForTheInsertOfAClientThatHasLeft(method: String) {
@@ -138,7 +150,7 @@ internal class DisconnectTest {
             "POST /pay/withLockMany", "POST /pay/withLockAsFlow", "POST /pay/annotatedFlux", "POST /pay/annotatedFlow",
             "POST /pay/annotatedBuffers", "POST /pay/stop", "POST /pay/stopUsingWhen", "POST /pay/stopAndAwait",
             "POST /pay/stopAnnotated", "POST /timeout/withLock", "POST /pay/fluxUsingWhen", "POST /pay/handle",
-            "POST /pay/stopMonoUsingWhen",
+            "POST /pay/stopMonoUsingWhen", "POST /respond/stop", "GET /respond/annotated",
         ],
     )
     fun otherWorkIsCancelledAtOnce(request: String) {
@@ -184,6 +196,31 @@ internal class DisconnectTest {
         finish()
 
         assertThat(order.steps).startsWith("failed")
+    }
+
+    @ParameterizedTest
+    @CsvSource("POST, annotated, false", "POST, annotated, true", "GET, finishOnCancel, false")
+    fun bodyThatWasHalfReadIsNeverShort(method: String, form: String, chunked: Boolean) {
+        val header = if (chunked) "Transfer-Encoding: chunked" else "Content-Length: 40000"
+        val body = if (chunked) "2\r\nab\r\n".repeat(100) + "0\r\n\r\n" else "a".repeat(40_000)
+        leave("$method /import/$form", header, body)
+        finish()
+
+        Await.until("the work has ended") { order.steps.isNotEmpty() }
+        assertThat(order.steps[0]).isIn("failed", if (chunked) "200 bytes" else "40000 bytes")
+    }
+
+    @Test
+    fun bodyOfAResetStreamIsNeverShort() {
+        val client = reactor.netty.http.client.HttpClient.newConnection().protocol(HttpProtocol.H2C)
+        val call = client.post().uri("http://127.0.0.1:$port/import/annotated/${order.id}")
+            .send(ByteBufFlux.fromString(Flux.just("a\n").repeat(9))).response().subscribe()
+        await(order.begun)
+        call.dispose()
+        await(order.disconnected)
+        finish()
+
+        assertThat(order.steps[0]).isIn("failed", "20 bytes")
     }
 
     @Test

@@ -15,6 +15,7 @@ import kotlinx.coroutines.reactor.asFlux
 import kotlinx.coroutines.reactor.awaitSingle
 import kotlinx.coroutines.reactor.mono
 import org.springframework.core.io.buffer.DataBuffer
+import org.springframework.core.io.buffer.DataBufferUtils.release
 import org.springframework.http.ResponseEntity
 import org.springframework.http.server.reactive.AbstractServerHttpRequest
 import org.springframework.http.server.reactive.ServerHttpRequest
@@ -50,6 +51,14 @@ internal open class AnnotatedWork {
 
     @Locked("#id")
     open fun flow(id: String, work: Mono<String>): Flow<String> = work.asFlow()
+
+    @Locked("#id")
+    open fun response(id: String, work: Mono<String>): Mono<ResponseEntity<Mono<String>>> =
+        Mono.just(ResponseEntity.ok(work))
+
+    @Locked("#id", stopOnCancel = true)
+    open fun stoppingResponse(id: String, work: Mono<String>): Mono<ResponseEntity<Mono<String>>> =
+        Mono.just(ResponseEntity.ok(work))
 
     @Locked("#id", stopOnCancel = true)
     open fun stopping(id: String, work: Mono<String>): Mono<String> = work
@@ -100,6 +109,13 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
     @RequestMapping("/void/{form}/{id}")
     fun payWithoutAnswer(@PathVariable("form") form: String, @PathVariable("id") id: String) = pay(form, id).then()
 
+    @RequestMapping("/respond/{form}/{id}")
+    fun payInResponse(
+        @PathVariable("form") form: String,
+        @PathVariable("id") id: String,
+    ): Mono<ResponseEntity<Mono<String>>> =
+        (if (form == "stop") methods::stoppingResponse else methods::response)(id, Order.of(id).pay())
+
     @RequestMapping("/book/{form}/{id}")
     fun book(@PathVariable("form") form: String, @PathVariable("id") id: String) = locked(form, id, Order.of(id).book())
 
@@ -131,6 +147,14 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
         val work = order.pause().then(body.count()).flatMap { order.step("$it rows") }
         return locked(form, id, work.doOnError { order.steps.add("failed") })
     }
+
+    @RequestMapping("/import/{form}/{id}")
+    fun importSlowly(@PathVariable("form") form: String, @PathVariable("id") id: String, request: ServerHttpRequest) =
+        Order.of(id).let { order ->
+            val sizes = request.body.map { buffer -> buffer.readableByteCount().also { release(buffer) } }
+            val work = sizes.concatMap({ order.pause().thenReturn(it) }, 0).reduce(0, Int::plus)
+            locked(form, id, work.flatMap { order.step("$it bytes") }.doOnError { order.steps.add("failed") })
+        }
 
     @RequestMapping("/late/{form}/{id}")
     fun answerBeforeReading(@PathVariable("id") id: String, @RequestBody(required = false) body: Flux<String>) =

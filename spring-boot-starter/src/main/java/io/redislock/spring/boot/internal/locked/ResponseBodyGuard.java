@@ -1,11 +1,13 @@
 package io.redislock.spring.boot.internal.locked;
 
+import io.redislock.LockOptions;
 import io.redislock.reactor.internal.work.RequestWork;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.Locked;
 import java.lang.reflect.Method;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
+import org.springframework.core.ReactiveAdapter;
 import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.core.env.ConfigurableEnvironment;
@@ -72,7 +74,7 @@ record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean refuses)
     }
 
     /** Call this before the work ends. Its context has no scope if the locks are a mock. */
-    void onResult(Object result, ContextView work) {
+    void onResult(Object result, ContextView work, LockOptions options) {
         WorkScope scope = WorkScope.current(work);
         Object content = alwaysLate ? result : contentOf(result);
         if (scope == null || content == null) {
@@ -85,6 +87,9 @@ record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean refuses)
             return;
         }
         if (request != null && request.responseLocks().keep(scope, publisher)) {
+            if (!options.isStopOnCancel() && hasSingleValue(contentOf(result))) {
+                request.awaitUntilCommit(scope);
+            }
             return;
         }
         if (publisher) {
@@ -94,6 +99,12 @@ record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean refuses)
             findings.report(Mistake.LATE_BODY, refuses, "it returns a file, which is read later" + UNLOCKED,
                     "Return the file's content, as a byte[] or a Flux of them.");
         }
+    }
+
+    private static boolean hasSingleValue(@Nullable Object body) {
+        ReactiveAdapter adapter = body == null ? null
+                : ReactiveAdapterRegistry.getSharedInstance().getAdapter(body.getClass());
+        return adapter != null && !adapter.isMultiValue();
     }
 
     private static @Nullable Object contentOf(Object result) {

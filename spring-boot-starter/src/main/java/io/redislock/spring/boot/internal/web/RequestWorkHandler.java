@@ -56,6 +56,7 @@ public final class RequestWorkHandler implements HttpHandler {
         if (response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE) != null) {
             work.stopWaiting();
         }
+        work.onCommit();
         return Mono.empty();
     }
 
@@ -90,6 +91,9 @@ public final class RequestWorkHandler implements HttpHandler {
         @Override
         public void cancel() {
             response.beforeCommit(() -> cancelBeforeFutileWrite(response, work));
+            if (response.isCommitted()) {
+                work.onCommit();
+            }
             work.onDisconnect(() -> {
                 signalled.set(true);
                 upstream.cancel();
