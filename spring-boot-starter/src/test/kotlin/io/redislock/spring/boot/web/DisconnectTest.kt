@@ -252,7 +252,12 @@ internal class DisconnectTest {
         }
 
     private fun leave(request: String, header: String = "Content-Length: 0", body: String = "") {
-        open(request, header, body).use { await(order.begun) }
+        open(request, header, body).use { socket ->
+            await(order.begun)
+            if ("/events/" in request) { // Leaving while an event is being written would fail that write.
+                check(socket.getInputStream().bufferedReader().lineSequence().any { "hello" in it })
+            }
+        }
         await(order.disconnected)
     }
 
