@@ -119,7 +119,8 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
     /** Whether the lock is for a publisher or a function on another thread, not for a coroutine or its caller. */
     public static boolean isForPipeline(ContextView acquisition) {
         WorkScope work = of(acquisition).acquiringScope;
-        return work != null && work.subscriber() != null && !hasSingleResult(acquisition);
+        return work == null ? ReactorUsingWhen.of(acquisition) != null
+                : work.subscriber() != null && !hasSingleResult(acquisition);
     }
 
     static Context withScopeOfUpcomingWork(Context caller, WorkScope scope) {

@@ -119,10 +119,13 @@ class LockInsideJdbcTransactionTest {
     void pipelineCanLockOneKeyTwice() {
         run(locks -> {
             Mono<Integer> call = locks.withLockCallable(key, locks.defaults().noWait(), lock -> deposit());
+            Mono<Integer> withHandle = Mono.usingWhen(locks.acquireOrFail(key, locks.defaults().noWait()),
+                    lock -> Mono.fromCallable(this::deposit), RedisLock::release);
             transaction.execute(status -> call.then(call).block(Await.PATIENCE));
+            transaction.execute(status -> withHandle.then(withHandle).block(Await.PATIENCE));
         });
 
-        assertThat(balance()).isEqualTo(2);
+        assertThat(balance()).isEqualTo(4);
     }
 
     @Test

@@ -8,6 +8,7 @@ import io.redislock.spring.boot.support.FlushedLog
 import io.redislock.spring.boot.transactions.LedgerApplication.Ledger
 import io.redislock.testsupport.Await
 import io.redislock.testsupport.RedisServer
+import java.io.IOException
 import java.time.Duration
 import java.util.concurrent.CompletableFuture
 import java.util.concurrent.atomic.AtomicInteger
@@ -148,10 +149,8 @@ internal class LockInsideTransactionTest {
 
             override fun afterCompletion(status: Int) = locked.then()
         }
-        val register = TransactionSynchronizationManager.forCurrentTransaction()
-            .doOnNext { it.registerSynchronization(listener) }
 
-        required.mono(register.then(locked)).block(Await.PATIENCE)
+        required.mono(register(listener).then(locked)).block(Await.PATIENCE)
 
         assertThat(calls).hasValue(4)
         assertThat(locks.holds()).isEmpty()
@@ -196,6 +195,39 @@ internal class LockInsideTransactionTest {
     }
 
     @Test
+    fun checkedFailureBeforeTheCommitLeavesNoKey() = LedgerApplication.run {
+        val failing = object : TransactionSynchronization {
+            override fun beforeCommit(readOnly: Boolean) = Mono.error<Void>(IOException())
+        }
+        for (transaction in Transaction.entries) {
+            val body = locks.withLock("$transaction") { register(failing) }.thenReturn(0)
+
+            assertThat(Ledger().start(transaction.around(this, body))).failsWithin(Await.PATIENCE)
+        }
+
+        Await.until("no key is left") { locks.holds().isEmpty() }
+    }
+
+    @Test
+    fun cancelOfTheOuterTransactionDoesNotFreeTheKeyOfAnInnerCommit() = LedgerApplication.run {
+        val committing = CompletableFuture<Unit>()
+        val heldAtRollback = CompletableFuture<Int>()
+        val slowCommit = object : TransactionSynchronization {
+            override fun beforeCommit(readOnly: Boolean) = Mono.never<Void>().doFirst { committing.complete(Unit) }
+
+            override fun afterCompletion(status: Int) = isHeld().doOnNext(heldAtRollback::complete).then()
+        }
+        val inner = requiresNew.mono(locks.withLock(KEY) { register(slowCommit) }.thenReturn(0))
+        val call = Ledger().start(required.mono(inner))
+        assertThat(committing).succeedsWithin(Await.PATIENCE)
+
+        call.cancel(false)
+
+        assertThat(heldAtRollback).succeedsWithin(Await.PATIENCE).isEqualTo(1)
+        Await.until("no key is left") { locks.holds().isEmpty() }
+    }
+
+    @Test
     fun permitsAndReadOnlyOrUnseenTransactionsReleaseAtOnce(output: CapturedOutput) = LedgerApplication.run {
         val body = locks.withLock(KEY) { Mono.just(0) }.then(isHeld())
         val permit = locks.withLock("pool", locks.defaults().permits(2)) { Mono.just(0) }.then(isHeld("pool"))
@@ -216,6 +248,9 @@ internal class LockInsideTransactionTest {
         StepVerifier.create(call).expectErrorMatches { "REPEATABLE_READ" in it.message!! }.verify(Await.PATIENCE)
         assertThat(locks.withLock(KEY) { call }.block(Await.PATIENCE)!!).isEqualTo(0)
     }
+
+    private fun register(callback: TransactionSynchronization) =
+        TransactionSynchronizationManager.forCurrentTransaction().doOnNext { it.registerSynchronization(callback) }
 
     private fun LedgerApplication.inTransaction(body: Mono<Int>, define: DefaultTransactionDefinition.() -> Unit) =
         DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_REQUIRES_NEW).apply(define)

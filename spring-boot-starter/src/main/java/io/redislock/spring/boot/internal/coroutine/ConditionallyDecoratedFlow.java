@@ -1,6 +1,8 @@
 package io.redislock.spring.boot.internal.coroutine;
 
+import java.util.concurrent.CancellationException;
 import java.util.function.BiFunction;
+import java.util.function.Consumer;
 import java.util.function.Function;
 import java.util.function.Predicate;
 
@@ -30,8 +32,12 @@ import reactor.util.context.ContextView;
 public record ConditionallyDecoratedFlow(Flow<?> original, Flow<?> decorated, Predicate<ContextView> condition,
         Function<Context, Watch> otherwise, CoroutineContext upstreamContext) implements FusibleFlow<Object> {
 
-    /** The Reactor context for one collection of the original flow, and what to do at its end. */
-    public record Watch(Context context, Runnable onEnd) {
+    /**
+     * Follows one collection of the original flow.
+     *
+     * @param onEnd is told whether the collection was cancelled
+     */
+    public record Watch(Context context, Consumer<Boolean> onEnd) {
     }
 
     public static Object of(Object flow, Predicate<ContextView> condition,
@@ -58,7 +64,7 @@ public record ConditionallyDecoratedFlow(Flow<?> original, Flow<?> decorated, Pr
         boolean fused = upstreamContext.get(ReactorContext.Key) != null;
         Flow<?> ending = FlowKt.onCompletion(fused ? FlowKt.flowOn(original, watched) : original,
                 (unused, cause, continuation) -> {
-                    watch.onEnd().run();
+                    watch.onEnd().accept(cause instanceof CancellationException);
                     return Unit.INSTANCE;
                 });
         return (fused ? ending : FlowKt.flowOn(ending, watched)).collect(collector, next);

@@ -117,7 +117,8 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
 
         Watch watchFlowOutsideLocks(Context context) {
             TransactionalCall call = newCallOutsideLocks(context, true);
-            return call == null ? new Watch(context, () -> { }) : new Watch(call.addToContext(context), call::onEnd);
+            return call == null ? new Watch(context, cancelled -> { })
+                    : new Watch(call.addToContext(context), call::onEnd);
         }
 
         Publisher<Object> wrap(Publisher<Object> transaction, Method method, ReactiveResultType type,

@@ -22,7 +22,8 @@ import reactor.util.context.ContextView;
  * because a listener after the commit may lock the same key.
  *
  * <p>A rollback may hang, and Spring may skip this callback (see {@link TransactionalCall}). The locks are then
- * released after a moment all the same, and the transaction can no longer commit.
+ * released after a moment all the same, and the transaction can no longer commit. Spring also calls it too early: the
+ * rollback of a suspended transaction takes the callbacks of the inner one, which may be committing.
  */
 final class ReactiveTransactionLocks implements TransactionSynchronization, PriorityOrdered {
 
@@ -30,7 +31,8 @@ final class ReactiveTransactionLocks implements TransactionSynchronization, Prio
 
     private final TransactionLocks locks = new TransactionLocks();
     private final AtomicReference<State> state = new AtomicReference<>(State.OPEN);
-    private final Disposable.Swap timer = Disposables.swap();
+    private final Disposable.Composite timers = Disposables.composite();
+    private volatile boolean callEnded;
 
     private ReactiveTransactionLocks() {
     }
@@ -75,7 +77,7 @@ final class ReactiveTransactionLocks implements TransactionSynchronization, Prio
             }
             ReactiveTransactionLocks added = new ReactiveTransactionLocks();
             callbacks.add(added);
-            callbacks.add(new LossCheck(added.locks));
+            callbacks.add(added.new LossCheck());
             call.add(added);
             return added;
         }
@@ -85,11 +87,18 @@ final class ReactiveTransactionLocks implements TransactionSynchronization, Prio
         return locks;
     }
 
-    void releaseSoonUnlessCommitting() {
-        if (state.get() == State.OPEN && !timer.isDisposed() && timer.get() == null) {
-            timer.update(TimeSource.SYSTEM.delayThenLeaveTimerThread(TransactionEndDeadline.PROMPT_ROLLBACK)
-                    .filter(tick -> state.compareAndSet(State.OPEN, State.ABANDONED))
-                    .flatMap(tick -> locks.end()).subscribe());
+    /** @param cancelled whether Spring may still be working on the transaction */
+    void onCallEnded(boolean cancelled) {
+        callEnded = true;
+        releaseSoon(!cancelled);
+    }
+
+    private void releaseSoon(boolean evenIfCommitting) {
+        if (!timers.isDisposed()) {
+            Disposable timer = TimeSource.SYSTEM.delayThenLeaveTimerThread(TransactionEndDeadline.PROMPT_ROLLBACK)
+                    .filter(tick -> state.compareAndSet(State.OPEN, State.ABANDONED) || evenIfCommitting)
+                    .flatMap(tick -> locks.end()).subscribe();
+            timers.add(timer);
         }
     }
 
@@ -98,33 +107,42 @@ final class ReactiveTransactionLocks implements TransactionSynchronization, Prio
         return HIGHEST_PRECEDENCE;
     }
 
-    /** The error must not be a {@code TransactionException}, after which Spring would skip the rollback. */
     @Override
     public Mono<Void> beforeCommit(boolean readOnly) {
-        return state.updateAndGet(last -> last == State.OPEN ? State.COMMITTING : last) == State.COMMITTING
-                ? Mono.empty()
-                : Mono.error(new IllegalStateException("This transaction cannot commit, because its locks were "
-                        + "released when the transactional call around it ended"));
+        state.compareAndSet(State.OPEN, State.COMMITTING);
+        return Mono.empty();
     }
 
     @Override
     public Mono<Void> beforeCompletion() {
-        releaseSoonUnlessCommitting();
+        if (state.get() == State.OPEN) {
+            releaseSoon(false);
+        }
         return Mono.empty();
     }
 
     @Override
     public Mono<Void> afterCompletion(int status) {
-        timer.dispose();
+        if (status != STATUS_COMMITTED && callEnded && state.get() == State.COMMITTING) {
+            releaseSoon(true);
+            return Mono.empty();
+        }
+        timers.dispose();
         return locks.end();
     }
 
-    /** It has no order, so that it follows the callbacks that have one. */
-    private record LossCheck(TransactionLocks locks) implements TransactionSynchronization {
+    /**
+     * It has no order, so that it follows the callbacks that have one. Its error must not be a
+     * {@code TransactionException}, after which Spring would skip the rollback.
+     */
+    private final class LossCheck implements TransactionSynchronization {
 
         @Override
         public Mono<Void> beforeCommit(boolean readOnly) {
-            return Mono.defer(() -> locks.findLoss().map(Mono::<Void>error).orElse(Mono.empty()));
+            return Mono.defer(() -> state.get() == State.ABANDONED || locks.hasEnded()
+                    ? Mono.error(new IllegalStateException("This transaction cannot commit, because its locks were "
+                            + "released when the transactional call around it ended"))
+                    : locks.findLoss().map(Mono::<Void>error).orElse(Mono.empty()));
         }
     }
 }

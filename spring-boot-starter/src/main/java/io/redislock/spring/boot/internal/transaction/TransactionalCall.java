@@ -4,20 +4,23 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.function.Consumer;
 
 import io.redislock.reactor.internal.composed.TransactionLocks;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.SignalType;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
  * One subscription to a transactional method or operator bean, as an entry in the Reactor context.
  *
- * <p>Spring skips {@code afterCompletion} for a transaction that is cancelled while it is suspended. So a reactive
- * transaction keeps locks only inside such a call, whose end shows that the transaction is over.
+ * <p>Spring skips {@code afterCompletion} if a transaction is cancelled while it is suspended, or a callback before its
+ * commit fails with a checked exception. So a reactive transaction keeps locks only inside such a call, whose end shows
+ * that the transaction is over.
  */
 final class TransactionalCall {
 
@@ -44,8 +47,9 @@ final class TransactionalCall {
     }
 
     <T> Publisher<T> around(Publisher<T> transaction) {
-        return transaction instanceof Mono<T> mono ? mono.doFinally(signal -> onEnd()).contextWrite(this::addToContext)
-                : Flux.from(transaction).doFinally(signal -> onEnd()).contextWrite(this::addToContext);
+        Consumer<SignalType> end = signal -> onEnd(signal == SignalType.CANCEL);
+        return transaction instanceof Mono<T> mono ? mono.doFinally(end).contextWrite(this::addToContext)
+                : Flux.from(transaction).doFinally(end).contextWrite(this::addToContext);
     }
 
     /** Call this before the body runs. */
@@ -74,7 +78,7 @@ final class TransactionalCall {
             call.enclosing.ofStreams.add(transaction.locks());
         }
         if (ended) {
-            transaction.releaseSoonUnlessCommitting();
+            transaction.onCallEnded(true);
         }
     }
 
@@ -88,8 +92,8 @@ final class TransactionalCall {
         return found;
     }
 
-    void onEnd() {
+    void onEnd(boolean cancelled) {
         ended = true;
-        transactions.forEach(ReactiveTransactionLocks::releaseSoonUnlessCommitting);
+        transactions.forEach(transaction -> transaction.onCallEnded(cancelled));
     }
 }
