@@ -64,8 +64,10 @@ internal class SatisfiedConsumerTest {
         element.tryEmitValue(1)
 
         assertThat(rolledBack).isNotDone()
-        clock.advanceTimeBy(Duration.ofSeconds(1))
-        assertThat(rolledBack).succeedsWithin(Await.PATIENCE)
+        Await.until("the rollback") {
+            clock.advanceTimeBy(Duration.ofMillis(1)) // The margin begins only when subscribe() has returned.
+            rolledBack.isDone
+        }
         assertThat(call).succeedsWithin(Await.PATIENCE)
     }
 
