@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -18,6 +19,7 @@ import org.aspectj.lang.annotation.Aspect;
 import org.aspectj.lang.annotation.Before;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.slf4j.MDC;
@@ -212,15 +214,20 @@ class SameAsReentrantLockTest {
         }).join()).isEqualTo("disk full");
     }
 
-    @ParameterizedTest
-    @EnumSource
-    void lockInsideATransactionLosesAnUpdate(Guard guard) {
+    /** A {@code ReentrantLock} would let the other request in before the commit. */
+    @Test
+    void lockInsideATransactionLosesNoUpdate() {
+        Guard guard = Guard.BLOCKING_LOCKS;
+        List<CompletableFuture<String>> others = new CopyOnWriteArrayList<>();
+
         bank.request(() -> transactions.execute(transaction -> {
             guard.call(bank, id, () -> accounts.deposit(id, 5));
-            return depositInAnotherRequest(guard);
+            others.add(bank.request(() -> guard.call(bank, id, () -> accounts.deposit(id, 100))));
+            return others.get(0).copy().completeOnTimeout("still waiting", 300, TimeUnit.MILLISECONDS).join();
         })).join();
+        others.get(0).join();
 
-        assertThat(bank.balance(id)).isEqualTo(5);
+        assertThat(bank.balance(id)).isEqualTo(105);
     }
 
     @ParameterizedTest
