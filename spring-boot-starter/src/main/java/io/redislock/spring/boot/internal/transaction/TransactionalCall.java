@@ -26,7 +26,7 @@ final class TransactionalCall {
 
     private final @Nullable TransactionalCall enclosing;
     private final Queue<ReactiveTransactionLocks> transactions = new ConcurrentLinkedQueue<>();
-    /** Those of the streams that this call consumes. A consumer runs in its stream's transaction. */
+    /** A consumer runs in its stream's transaction, so this call may join the locks of the streams inside it. */
     private final Queue<TransactionLocks> ofStreams = new ConcurrentLinkedQueue<>();
     private volatile boolean stream;
     private volatile boolean joined;
