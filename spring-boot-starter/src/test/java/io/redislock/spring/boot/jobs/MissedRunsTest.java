@@ -166,7 +166,7 @@ class MissedRunsTest {
         }
 
         @Scheduled(fixedDelay = 1000)
-        @Locked(value = "'cleanup'", skipIfBusy = true, holdAfter = "5m")
+        @Locked(value = "'cleanup'", skipIfBusy = true, holdAfter = "5m", suppressWarnings = "skipped-retry")
         public Mono<Integer> cleanup() {
             return Mono.fromSupplier(runs::incrementAndGet);
         }

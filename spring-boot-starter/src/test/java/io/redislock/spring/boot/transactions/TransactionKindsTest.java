@@ -152,7 +152,6 @@ class TransactionKindsTest extends TransactionFixture {
 
     @ParameterizedTest
     @CsvSource({
-        "begin2, begin2, begin begin2 rollback rollback2 release",
         "work, rollback, begin begin2 rollback rollback2 release",
         "work, rollback2, begin begin2 rollback rollback2 release",
         "commit, commit, begin begin2 work commit rollback release"
@@ -165,6 +164,20 @@ class TransactionKindsTest extends TransactionFixture {
 
             assertHeldDuring(pending, context);
             assertThat(steps.historyAtRelease()).isEqualTo(history);
+        });
+    }
+
+    @Test
+    void requiresNewThatHasNotBegunIsNotAwaited() {
+        runner().run(context -> {
+            Accounts accounts = context.getBean(Accounts.class);
+            cancelDuring("begin2", accounts.lockedTransaction(accounts.requiresNew(work)));
+            assertThat(steps.historyAtRelease()).isEqualTo("begin rollback release");
+
+            steps.resume("begin2");
+
+            Await.until("both have ended", () -> steps.open() == 0);
+            assertThat(steps.history()).isEqualTo("begin rollback release begin2 rollback2");
         });
     }
 
