@@ -139,6 +139,14 @@ internal class LockInsideTransactionTest {
     }
 
     @Test
+    fun callJoinsTheInnermostTransactionThatKeepsItsKey() = LedgerApplication.run {
+        val locked = locks.withLock(KEY, locks.defaults().noWait()) { Mono.just(0) }
+        val unseen = inTransaction(locked.then(requiresNew.mono(locked))) {}
+
+        assertThat(required.mono(locked.then(unseen)).block(Await.PATIENCE)!!).isEqualTo(0)
+    }
+
+    @Test
     fun listenersBeforeAndAfterTheCommitCanLockTheKey() = LedgerApplication.run {
         val calls = AtomicInteger()
         val locked = locks.withLock(KEY, locks.defaults().noWait()) { Mono.fromSupplier(calls::incrementAndGet) }

@@ -1,8 +1,10 @@
 package io.redislock.spring.boot.internal.transaction;
 
 import java.util.ArrayList;
+import java.util.Deque;
 import java.util.List;
 import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedDeque;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.function.Consumer;
 
@@ -26,8 +28,11 @@ final class TransactionalCall {
 
     private final @Nullable TransactionalCall enclosing;
     private final Queue<ReactiveTransactionLocks> transactions = new ConcurrentLinkedQueue<>();
-    /** A consumer runs in its stream's transaction, so this call may join the locks of the streams inside it. */
-    private final Queue<TransactionLocks> ofStreams = new ConcurrentLinkedQueue<>();
+    /**
+     * The locks of those transactions and of the streams inside this call, in which its consumers run. The newest come
+     * first, because an inner transaction may have an outer one's turn.
+     */
+    private final Deque<TransactionLocks> joinable = new ConcurrentLinkedDeque<>();
     private volatile boolean stream;
     private volatile boolean joined;
     private volatile boolean ended;
@@ -73,9 +78,9 @@ final class TransactionalCall {
     void add(ReactiveTransactionLocks transaction) {
         transactions.removeIf(earlier -> earlier.locks().hasEnded());
         transactions.add(transaction);
-        for (TransactionalCall call = this; call.stream && call.enclosing != null; call = call.enclosing) {
-            call.enclosing.ofStreams.removeIf(TransactionLocks::hasEnded);
-            call.enclosing.ofStreams.add(transaction.locks());
+        for (TransactionalCall call = this; call != null; call = call.stream ? call.enclosing : null) {
+            call.joinable.removeIf(TransactionLocks::hasEnded);
+            call.joinable.addFirst(transaction.locks());
         }
         if (ended) {
             transaction.onCallEnded(true);
@@ -86,8 +91,7 @@ final class TransactionalCall {
     List<TransactionLocks> findTransactions() {
         List<TransactionLocks> found = new ArrayList<>();
         for (TransactionalCall call = this; call != null; call = call.enclosing) {
-            found.addAll(call.ofStreams);
-            call.transactions.forEach(transaction -> found.add(transaction.locks()));
+            found.addAll(call.joinable);
         }
         return found;
     }
