@@ -32,6 +32,7 @@ internal class LedgerApplication(
     val requiresNew = beans.getBean("requiresNew") as CallTreeMethods
     val notSupported = beans.getBean("notSupported") as CallTreeMethods
     val secondOperator = beans.getBean("secondOperator") as TransactionalOperator
+    val secondSupports = beans.getBean("secondSupports") as TransactionalOperator
     val operator = beans.getBean("operator") as TransactionalOperator
     val nestedOperator = beans.getBean("nestedOperator") as TransactionalOperator
     val unseenOperator = TransactionalOperator.create(manager)
@@ -88,6 +89,7 @@ internal class LedgerApplication(
 
         private fun runner(manager: R2dbcTransactionManager, second: R2dbcTransactionManager) = let {
             val savepoint = DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_NESTED)
+            val supports = DefaultTransactionDefinition(TransactionDefinition.PROPAGATION_SUPPORTS)
             val operator = TransactionalOperator::class.java
             Contexts.runner().withPropertyValues("redislock.in-memory=true")
                 .withUserConfiguration(TransactionFixture.DefaultOrder::class.java)
@@ -95,6 +97,7 @@ internal class LedgerApplication(
                 .withBean("operator", operator, { TransactionalOperator.create(manager) })
                 .withBean("nestedOperator", operator, { TransactionalOperator.create(manager, savepoint) })
                 .withBean("secondOperator", operator, { TransactionalOperator.create(second) })
+                .withBean("secondSupports", operator, { TransactionalOperator.create(second, supports) })
                 .withBean("required", CallTreeMethods.Required::class.java)
                 .withBean("requiresNew", CallTreeMethods.RequiresNew::class.java)
                 .withBean("notSupported", NotSupported::class.java)

@@ -188,6 +188,16 @@ internal class LockInsideTransactionTest {
     }
 
     @Test
+    @Tag("slow")
+    fun lockOutlastsACallOfAnotherManagerThatBeginsNoTransaction() = LedgerApplication.run {
+        val locked = secondSupports.transactional(locks.withLock(KEY) { Mono.just(0) })
+
+        val call = required.mono(locked.delayElement(Duration.ofMillis(1500)).then(isHeld()))
+
+        assertThat(call.block(Await.PATIENCE)!!).isEqualTo(1)
+    }
+
+    @Test
     fun cancelOfASuspendedTransactionLeavesNoKey() = LedgerApplication.run {
         for (transaction in Transaction.entries) {
             val begun = CompletableFuture<Unit>()

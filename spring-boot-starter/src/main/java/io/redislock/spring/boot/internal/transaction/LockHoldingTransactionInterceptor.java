@@ -17,7 +17,6 @@ import org.springframework.aop.ProxyMethodInvocation;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.KotlinDetector;
 import org.springframework.transaction.TransactionDefinition;
-import org.springframework.transaction.reactive.TransactionContext;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
 import org.springframework.util.ClassUtils;
 import reactor.core.publisher.Flux;
@@ -40,10 +39,7 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
     }
 
     public boolean suspendsCallersTransaction(Method method, Class<?> type) {
-        return suspends(TransactionAdvisors.findPropagation(delegate, method, type));
-    }
-
-    private static boolean suspends(int propagation) {
+        int propagation = TransactionAdvisors.findPropagation(delegate, method, type);
         return propagation == TransactionDefinition.PROPAGATION_REQUIRES_NEW
                 || propagation == TransactionDefinition.PROPAGATION_NOT_SUPPORTED;
     }
@@ -104,8 +100,8 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
 
         /** Returns {@code null} if the call is left to the one that has begun the caller's transaction. */
         private @Nullable TransactionalCall newCallOutsideLocks(ContextView context, boolean stream) {
-            TransactionContext caller = context.getOrDefault(TransactionContext.class, null);
-            if (caller != null && caller.isActualTransactionActive() && !suspends(propagation())) {
+            if (TransactionalCall.isInTransaction(context)
+                    && propagation() != TransactionDefinition.PROPAGATION_REQUIRES_NEW) {
                 return null;
             }
             TransactionalCall call = new TransactionalCall(context);

@@ -38,8 +38,9 @@ final class LockHoldingTransactionalOperator implements TransactionalOperator {
 
     private <T> Publisher<T> executeOutsideLocks(TransactionCallback<T> action, ContextView context) {
         TransactionalCall call = new TransactionalCall(context);
+        boolean inTransaction = TransactionalCall.isInTransaction(context);
         return call.around(delegate.execute(status -> {
-            call.setJoined(status.hasTransaction() && (!status.isNewTransaction() || status.isNested()));
+            call.setJoined(inTransaction && (!status.isNewTransaction() || status.isNested()));
             Publisher<T> body = action.doInTransaction(status);
             if (!(body instanceof Mono)) {
                 call.markAsStream();

@@ -45,7 +45,7 @@ final class ReactiveTransactionLocks implements TransactionSynchronization, Prio
         TransactionalCall call = TransactionalCall.findOwner(context);
         List<TransactionLocks> others = call == null ? new ArrayList<>() : call.findTransactions();
         Set<TransactionSynchronization> callbacks = transaction.getSynchronizations();
-        if (call == null || callbacks == null || !writes(transaction, context) || call.hasEnded()) {
+        if (call == null || callbacks == null || !writes(transaction, context) || !isEndSeen(context)) {
             ReactiveTransactionLocks current = callbacks == null ? null : findIn(callbacks);
             if (current != null) {
                 others.add(0, current.locks);
@@ -55,6 +55,13 @@ final class ReactiveTransactionLocks implements TransactionSynchronization, Prio
         SnapshotIsolation.refuse(transaction.getCurrentTransactionIsolationLevel(), key);
         TransactionLocks own = findOrAdd(callbacks, call).locks;
         return new Enclosing(own, others.stream().filter(other -> other != own).distinct().toList());
+    }
+
+    /** A cancelled call may still be committing, and its transaction goes on keeping locks if it has begun to. */
+    static boolean isEndSeen(ContextView context) {
+        TransactionalCall call = TransactionalCall.findOwner(context);
+        Set<TransactionSynchronization> callbacks = context.get(TransactionContext.class).getSynchronizations();
+        return call != null && (!call.hasEnded() || (callbacks != null && findIn(callbacks) != null));
     }
 
     /** Whether the work of the requested lock can write in the transaction. */

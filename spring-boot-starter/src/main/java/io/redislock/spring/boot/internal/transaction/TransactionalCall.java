@@ -11,6 +11,7 @@ import java.util.function.Consumer;
 import io.redislock.reactor.internal.composed.TransactionLocks;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
+import org.springframework.transaction.reactive.TransactionContext;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.SignalType;
@@ -45,6 +46,12 @@ final class TransactionalCall {
     static @Nullable TransactionalCall findOwner(ContextView context) {
         TransactionalCall call = context.getOrDefault(TransactionalCall.class, null);
         return call != null && call.joined ? call.enclosing : call;
+    }
+
+    /** A call inside a transaction may leave that open, even with {@code NOT_SUPPORTED} of another manager. */
+    static boolean isInTransaction(ContextView caller) {
+        TransactionContext transaction = caller.getOrDefault(TransactionContext.class, null);
+        return transaction != null && transaction.isActualTransactionActive();
     }
 
     Context addToContext(Context caller) {
