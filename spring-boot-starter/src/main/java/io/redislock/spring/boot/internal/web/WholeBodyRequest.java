@@ -7,8 +7,8 @@ import org.springframework.core.io.buffer.DataBuffer;
 import org.springframework.http.HttpHeaders;
 import org.springframework.http.server.reactive.ServerHttpRequest;
 import org.springframework.http.server.reactive.ServerHttpRequestDecorator;
+import reactor.core.Exceptions;
 import reactor.core.publisher.Flux;
-import reactor.core.publisher.Mono;
 
 /**
  * Fails a body that was cut off. After a disconnect or the response, Reactor Netty drops what is still unread, and then
@@ -42,12 +42,12 @@ final class WholeBodyRequest extends ServerHttpRequestDecorator {
     @Override
     public Flux<DataBuffer> getBody() {
         return super.getBody().doOnNext(buffer -> received.addAndGet(buffer.readableByteCount()))
-                .concatWith(Mono.defer(this::failIfCutOff));
+                .doOnComplete(this::failIfCutOff);
     }
 
-    private Mono<DataBuffer> failIfCutOff() {
-        return work.hasBegun() && work.isAbandoned() && received.get() != length
-                ? Mono.error(new EOFException("The request was over before its body was read"))
-                : Mono.empty();
+    private void failIfCutOff() {
+        if (work.hasBegun() && work.isAbandoned() && received.get() != length) {
+            throw Exceptions.propagate(new EOFException("The request was over before its body was read"));
+        }
     }
 }
