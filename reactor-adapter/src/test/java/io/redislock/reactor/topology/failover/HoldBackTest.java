@@ -68,12 +68,14 @@ class HoldBackTest {
                 .map(HoldBackTest::grantTime).toList();
 
         proxy.leadTo(restarted);
-        AtomicInteger rejections = new AtomicInteger();
-        proxy.answerWithError("LOADING Redis is loading the dataset in memory", false,
-                command -> command.matches("(?is)(del|eval).*") && rejections.incrementAndGet() > 0);
+        // A probe follows the rejection of the commands that were sent again, so none of those is still under way.
+        AtomicInteger rejectedProbes = new AtomicInteger();
+        proxy.answerWithError("LOADING Redis is loading the dataset in memory", false, command ->
+                command.matches("(?is)(set|eval).*")
+                        || (command.matches("(?is)del.*") && rejectedProbes.incrementAndGet() > 0));
         proxy.cut();
         proxy.blackhole(false);
-        Await.until("the locks find it loading", () -> rejections.get() > 0);
+        Await.until("the locks find it loading", () -> rejectedProbes.get() > 0);
 
         long before = System.nanoTime();
         proxy.reset();
