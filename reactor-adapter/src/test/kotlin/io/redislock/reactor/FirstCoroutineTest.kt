@@ -11,7 +11,7 @@ internal class FirstCoroutineTest {
     private val locks = virtual.locks
 
     // snippet: first-coroutine
-    suspend fun pay(id: String) = locks.withLockAndAwait("order:$id", locks.defaults().finishOnCancel()) { charge(id) }
+    suspend fun pay(id: String) = locks.withLockAndAwait("order:$id") { charge(id) }
     // end
 
     private suspend fun charge(id: String) = "$id is charged under ${currentRedisLock()?.key()}"

@@ -18,7 +18,7 @@ class LockedPayments {
 
     // snippet: locked
     @PostMapping("/orders/{orderId}/charge")
-    @Locked(value = "'order:' + #orderId", finishOnCancel = true)
+    @Locked("'order:' + #orderId")
     Mono<String> charge(@PathVariable String orderId) {
         return bank.charge(orderId);
     }

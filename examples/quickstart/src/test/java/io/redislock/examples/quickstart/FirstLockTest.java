@@ -25,11 +25,9 @@ class FirstLockTest {
             String redisUri = redis.uri();
             // snippet: first
             RedisClient client = RedisClient.create(redisUri); // redis://localhost:6379
-            ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client)
-                    .keyPrefix("lock:").build();
+            ReactiveRedisLocks locks = ReactiveRedisLocks.builder(client).keyPrefix("lock:").build();
 
-            Mono<Receipt> receipt =
-                    locks.withLock("order:123", locks.defaults().finishOnCancel(), lock -> charge(order));
+            Mono<Receipt> receipt = locks.withLock("order:123", lock -> charge(order));
             // end
 
             try (client) {

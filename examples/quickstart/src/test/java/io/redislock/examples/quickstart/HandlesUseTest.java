@@ -37,7 +37,7 @@ class HandlesUseTest {
     void singleAttemptsFindTheLockBusyAndTheBackoffOutlastsItsHolder() {
         int order = 7;
         // snippet: handles
-        LockOptions once = locks.defaults().noWait().finishOnCancel();
+        LockOptions once = locks.defaults().noWait();
         Mono<RedisLock> lockOrEmpty = locks.acquire("order:7", once); // empty if busy
         Mono<RedisLock> lockOrError = locks.acquireOrFail("order:7", once); // fails if busy
 
