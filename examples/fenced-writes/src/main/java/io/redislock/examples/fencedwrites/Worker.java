@@ -23,10 +23,7 @@ final class Worker {
     /** Emits whether the report was accepted. Fails as {@code withLock} does. */
     Mono<Boolean> publish(String id) {
         // snippet: fenced
-        LockOptions fenced = locks.defaults()
-                .waitAtMost(Duration.ofSeconds(20))
-                .finishOnCancel()
-                .fenced();
+        LockOptions fenced = locks.defaults().waitAtMost(Duration.ofSeconds(20)).fenced();
 
         Mono<Boolean> accepted = locks.withLock("publish:" + id, fenced, lock -> compute(lock)
                 .flatMap(report -> reports.write(id, report, lock.fencingToken().orElseThrow())));

@@ -63,13 +63,10 @@ class AcquiringUseTest {
     @Test
     void aRetryOutsideRepeatsTheFailedCheckUnderANewLock() {
         int order = 7;
-        // snippet: retry-outside
         Mono<Receipt> receipt = RedisLock.usingWhen(
-                        locks.acquireOrFail("order:7", locks.defaults().finishOnCancel())
-                                .delayUntil(lock -> checkStock(order)),
+                        locks.acquireOrFail("order:7").delayUntil(lock -> checkStock(order)),
                         lock -> charge(order))
                 .retryWhen(Retry.max(3).filter(StockCheckException.class::isInstance));
-        // end
 
         assertThat(receipt.block(Await.PATIENCE)).isEqualTo(new Receipt(7));
         assertThat(ownersDuringChecks).hasSize(3).doesNotHaveDuplicates();

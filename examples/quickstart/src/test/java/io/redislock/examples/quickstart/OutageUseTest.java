@@ -28,7 +28,7 @@ class OutageUseTest {
         ReactiveRedisLocks locks = ReactiveRedisLocks.create(client);
 
         // snippet: outage
-        Mono<String> patient = locks.withLock("report", locks.defaults().finishOnCancel(), lock -> write())
+        Mono<String> patient = locks.withLock("report", lock -> write())
                 .retryWhen(Retry.fixedDelay(60, Duration.ofSeconds(1))
                         .filter(unavailable())
                         .onRetryExhaustedThrow((retry, last) -> last.failure())); // keep the original error
