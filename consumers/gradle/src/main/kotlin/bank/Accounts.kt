@@ -6,14 +6,14 @@ import org.springframework.transaction.annotation.Transactional
 
 @Service
 class Accounts(private val ledger: Ledger) {
-    @Locked("'account:' + #id", finishOnCancel = true)
+    @Locked("'account:' + #id")
     @Transactional
     suspend fun deposit(id: String, amount: Long) {
         ledger.add(id, amount)
     }
 
     // snippet: locked-transfer
-    @Locked(keys = ["'account:' + #from", "'account:' + #to"], finishOnCancel = true)
+    @Locked(keys = ["'account:' + #from", "'account:' + #to"])
     @Transactional
     suspend fun transfer(from: String, to: String, amount: Long) {
         ledger.add(to, amount)
