@@ -16,9 +16,7 @@ internal class Scoped(private val locks: ReactiveRedisLocks, private val story: 
         story.tellHolder(locks, "order:123")
     }
 
-    private val options = locks.defaults()
-        .waitAtMost(Duration.ofSeconds(2))
-        .finishOnCancel()
+    private val options = locks.defaults().waitAtMost(Duration.ofSeconds(2))
 
     suspend fun process(order: Int): String =
         locks.withLockAndAwait("order:$order", options) { lock ->

@@ -26,7 +26,7 @@ internal class SkippedIfBusy(private val locks: ReactiveRedisLocks, private val 
         story.tell("first instance: ${first.await()}")
     }
 
-    private val once = locks.defaults().noWait().finishOnCancel()
+    private val once = locks.defaults().noWait()
 
     suspend fun nightlyReport(write: suspend () -> String): String =
         locks.withLockOrNull("nightly-report", once) { write() } ?: "skipped: the lock is busy"

@@ -27,7 +27,7 @@ internal class OwnRetriesTest {
 
     // snippet: kotlin-retries
     suspend fun pay(id: String): String {
-        val once = locks.defaults().noWait().finishOnCancel()
+        val once = locks.defaults().noWait()
         for (pauseMillis in listOf(100L, 500L, 2_000L)) {
             val receipt = locks.withLockOrNull("order:$id", once) { charge(id) }
             if (receipt != null) return receipt

@@ -47,7 +47,7 @@ class RedisLockRegistryTest {
             .build();
 
     Mono<String> pay(String id) {
-        return locks.withLock(id, locks.defaults().finishOnCancel(), lock -> charge(id));
+        return locks.withLock(id, lock -> charge(id));
     }
     // end
 
@@ -80,7 +80,8 @@ class RedisLockRegistryTest {
             return pay("123").hasElement();
         };
 
-        Version.assertExclusion(paying, Version.blockingOn(() -> registry.obtain("123")).uncancelled(), 1);
+        Version old = Version.blockingOn(() -> registry.obtain("123"));
+        Version.assertExclusion(paying.uncancelled(), old.uncancelled(), 1);
     }
 
     @ParameterizedTest

@@ -19,9 +19,7 @@ final class ScopedUse {
 
     Mono<Void> chapter() {
         // snippet: scoped
-        LockOptions options = locks.defaults()
-                .waitAtMost(Duration.ofSeconds(5))
-                .finishOnCancel();
+        LockOptions options = locks.defaults().waitAtMost(Duration.ofSeconds(5));
 
         Mono<String> receipt = locks.withLock("resource:order:123", options, lock -> processOrder(123));
         // end

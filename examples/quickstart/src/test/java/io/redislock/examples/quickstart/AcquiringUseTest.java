@@ -47,13 +47,11 @@ class AcquiringUseTest {
     @Test
     void theBackoffOutlastsAShortHolder() {
         int order = 7;
-        // snippet: own-backoff
         Mono<Receipt> receipt = RedisLock.usingWhen(
-                locks.acquireOrFail("order:7", locks.defaults().noWait().finishOnCancel())
+                locks.acquireOrFail("order:7", locks.defaults().noWait())
                         .retryWhen(Retry.backoff(5, Duration.ofMillis(100)).jitter(0.5).filter(busy())
                                 .onRetryExhaustedThrow((retry, last) -> last.failure())),
                 lock -> charge(order));
-        // end
 
         assertThat(locks.take("order:7", "another", Duration.ofMillis(300)).then(receipt).block(Await.PATIENCE))
                 .isEqualTo(new Receipt(7));
@@ -76,7 +74,7 @@ class AcquiringUseTest {
     @Test
     void theFirstFreeKeyIsTheOnlyOneHeld() {
         // snippet: first-free
-        LockOptions once = locks.defaults().noWait().finishOnCancel();
+        LockOptions once = locks.defaults().noWait();
 
         Mono<String> printed = RedisLock.usingWhen(
                         Flux.just("printer:1", "printer:2", "printer:3")

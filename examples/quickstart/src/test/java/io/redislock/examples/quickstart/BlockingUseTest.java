@@ -21,7 +21,7 @@ class BlockingUseTest {
         ReactiveRedisLocks locks = ReactiveRedisLocks.create(client);
 
         // snippet: blocking
-        Mono<Integer> rows = locks.withLockCallable("stock", locks.defaults().finishOnCancel(), lock -> jdbcUpdate());
+        Mono<Integer> rows = locks.withLockCallable("stock", lock -> jdbcUpdate());
         // end
 
         assertThat(rows.block(Await.PATIENCE)).isEqualTo(1);

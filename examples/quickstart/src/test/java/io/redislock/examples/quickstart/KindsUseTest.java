@@ -45,7 +45,7 @@ class KindsUseTest {
 
     // snippet: several-keys
     Mono<Void> transfer(String from, String to, long amount) {
-        return locks.withLocks(List.of("account:" + from, "account:" + to), locks.defaults().finishOnCancel(),
+        return locks.withLocks(List.of("account:" + from, "account:" + to),
                 held -> add(from, -amount).then(add(to, amount)));
     }
     // end
@@ -99,7 +99,7 @@ class KindsUseTest {
     void writerWaitsForConcurrentReaders() {
         // snippet: read-write
         Mono<String> read = locks.withLock("catalog", locks.defaults().readLock(), lock -> fetch());
-        Mono<String> write = locks.withLock("catalog", locks.defaults().finishOnCancel(), lock -> update());
+        Mono<String> write = locks.withLock("catalog", lock -> update());
         // end
 
         Flux.merge(read, read).subscribe();
@@ -116,7 +116,7 @@ class KindsUseTest {
     void nestedCallJoinsTheEnclosingLock() {
         // snippet: reentrant
         Mono<String> inner = locks.withLock("order:7", locks.defaults().reentrant(), lock -> update());
-        Mono<String> outer = locks.withLock("order:7", locks.defaults().finishOnCancel(), lock -> inner);
+        Mono<String> outer = locks.withLock("order:7", lock -> inner);
         // end
 
         assertThat(outer.block(Await.PATIENCE)).isEqualTo("updated");

@@ -30,26 +30,26 @@ class ExclusiveJobsTest {
 
         // snippet: exclusive-jobs
         @Scheduled(cron = "0 0 3 * * *", zone = "UTC")
-        @Locked(value = "'rebuild'", skipIfBusy = true, atLeast = "12h", finishOnCancel = true)
+        @Locked(value = "'rebuild'", skipIfBusy = true, atLeast = "12h")
         public Mono<Void> nightly() {
             LockOptions patient = locks.defaults().name("catalog").waitAtMost(Duration.ofMinutes(10));
             return locks.withLock("catalog", patient, lock -> rebuildCatalog());
         }
 
         @Scheduled(fixedDelay = 1000)
-        @Locked(value = "'update'", skipIfBusy = true, atLeast = "5m", finishOnCancel = true)
+        @Locked(value = "'update'", skipIfBusy = true, atLeast = "5m")
         public Mono<Void> frequent() {
             return locks.withLock("catalog", locks.defaults().name("catalog").noWait(), lock -> updateCatalog())
                     .onErrorComplete(busy());
         }
         // end
 
-        @Locked(value = "'catalog'", skipIfBusy = true, atLeast = "12h", finishOnCancel = true)
+        @Locked(value = "'catalog'", skipIfBusy = true, atLeast = "12h")
         public Mono<Void> nightlyOnOneKey() {
             return rebuildCatalog();
         }
 
-        @Locked(value = "'catalog'", skipIfBusy = true, atLeast = "5m", finishOnCancel = true)
+        @Locked(value = "'catalog'", skipIfBusy = true, atLeast = "5m")
         public Mono<Void> frequentOnOneKey() {
             return updateCatalog();
         }

@@ -20,7 +20,7 @@ class Deposits(
     private val balances: Balances, // your R2DBC repository
 ) {
     suspend fun deposit(id: String, amount: Long) {
-        locks.withLockAndAwait("account:$id", locks.defaults().finishOnCancel()) {
+        locks.withLockAndAwait("account:$id") {
             transactions.executeAndAwait { balances.save(id, balances.find(id) + amount) }
         }
     }

@@ -19,7 +19,7 @@ internal class DepositsTest {
     private val fixture = JumpingClockFixture()
 
     @Test
-    fun depositCommitsUnderTheLockAfterItsCallerHasLeft() = fixture.booking {
+    fun cancelledDepositRollsBackBeforeTheNextHolderReads() = fixture.booking {
         val saved = CompletableFuture<Unit>()
         val mayCommit = Sinks.empty<Void>()
         val caller = deposit(afterSave = mayCommit.asMono().doOnSubscribe { saved.complete(Unit) }).subscribe()
@@ -29,6 +29,14 @@ internal class DepositsTest {
         val seenByNextHolder = locks.withLockCallable("account:7") { savedRows() }.toFuture()
         mayCommit.tryEmitEmpty()
 
+        assertThat(seenByNextHolder).succeedsWithin(Await.PATIENCE).isEqualTo(0)
+    }
+
+    @Test
+    fun depositCommitsUnderTheLock() = fixture.booking {
+        deposit(afterSave = Mono.empty()).block(Await.PATIENCE)
+
+        val seenByNextHolder = locks.withLockCallable("account:7") { savedRows() }.toFuture()
         assertThat(seenByNextHolder).succeedsWithin(Await.PATIENCE).isEqualTo(1)
     }
 

@@ -28,7 +28,7 @@ internal open class OrderController(private val charge: suspend (String) -> Stri
 
     // snippet: kotlin-endpoint
     @PostMapping("/orders/{id}/payment")
-    @Locked("'order:' + #id", waitAtMost = "0s", finishOnCancel = true)
+    @Locked("'order:' + #id", waitAtMost = "0s")
     open suspend fun pay(@PathVariable id: String): String = findReceipt(id) ?: chargeAndSaveReceipt(id)
     // end
 
@@ -42,7 +42,7 @@ internal open class Jobs(private val sendInvoices: suspend () -> Unit) {
 
     // snippet: kotlin-job
     @Scheduled(cron = "0 0 3 * * *", zone = "UTC")
-    @Locked("'invoices'", skipIfBusy = true, atLeast = "12h", finishOnCancel = true)
+    @Locked("'invoices'", skipIfBusy = true, atLeast = "12h")
     open suspend fun invoices(): Unit = sendInvoices()
     // end
 }
@@ -52,7 +52,7 @@ internal class Bookings(private val locks: ReactiveRedisLocks) {
 
     // snippet: kotlin-keys
     suspend fun book(seats: List<String>): Boolean =
-        locks.withLocksAndAwait(seats.map { "seat:$it" }, locks.defaults().finishOnCancel()) {
+        locks.withLocksAndAwait(seats.map { "seat:$it" }) {
             areFree(seats) && reserve(seats)
         }
     // end
@@ -60,15 +60,6 @@ internal class Bookings(private val locks: ReactiveRedisLocks) {
     private fun areFree(seats: List<String>) = seats.none(reserved::contains)
 
     private fun reserve(seats: List<String>) = reserved.addAll(seats)
-}
-
-internal class Quotes(private val locks: ReactiveRedisLocks, private val askPartner: suspend () -> String) {
-
-    // snippet: kotlin-permits
-    private val three = locks.defaults().permits(3).finishOnCancel()
-
-    suspend fun quote(): String = locks.withLockAndAwait("partner", three) { askPartner() }
-    // end
 }
 
 @RestController
@@ -89,7 +80,7 @@ internal class Profiles(
 
     // snippet: kotlin-parallel-writes
     suspend fun save(id: String) {
-        locks.withLockAndAwait("profile:$id", locks.defaults().finishOnCancel()) {
+        locks.withLockAndAwait("profile:$id") {
             supervisorScope { listOf(async { saveRow(id) }, async { updateIndex(id) }) }.awaitAll()
         }
     }
