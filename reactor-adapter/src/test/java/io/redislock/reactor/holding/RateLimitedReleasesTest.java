@@ -198,6 +198,19 @@ class RateLimitedReleasesTest {
         }
     }
 
+    @Test
+    void summaryOfOneLockIsInTheSingular() {
+        List<RedisLock> held = IntStream.range(0, 2).mapToObj(i -> virtual.locks.acquireOrFail("held:" + i).block())
+                .toList();
+        try (LoggedLines log = new LoggedLines()) {
+            store.quota(() -> false);
+            held.forEach(lock -> lock.release().subscribe());
+            virtual.pass(Duration.ofSeconds(32));
+
+            assertThat(log.with("not confirmed")).hasSize(2).allMatch(line -> line.contains("The release of the lock"));
+        }
+    }
+
     private void allowTwoHundredASecond(int periodMillis) {
         store.latency(Duration.ofMillis(1));
         store.quota(() -> {

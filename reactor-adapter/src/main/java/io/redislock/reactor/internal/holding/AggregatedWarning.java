@@ -57,10 +57,15 @@ final class AggregatedWarning {
 
     private synchronized void logSummary() {
         aggregating = false;
-        if (suppressedCount > 0) {
-            log.warn(summaryFormat, suppressedCount, lastKey);
-            startSummaryInterval();
+        if (suppressedCount == 0) {
+            return;
         }
+        if (suppressedCount == 1) {
+            log.warn(singleFormat, lastKey);
+        } else {
+            log.warn(summaryFormat, suppressedCount, lastKey);
+        }
+        startSummaryInterval();
     }
 
     synchronized void logSummaryAndStopTimer() {
