@@ -9,6 +9,9 @@ import java.util.concurrent.CompletableFuture
 import kotlinx.coroutines.NonCancellable
 import kotlinx.coroutines.awaitCancellation
 import kotlinx.coroutines.delay
+import kotlinx.coroutines.flow.flow
+import kotlinx.coroutines.future.await
+import kotlinx.coroutines.reactor.asFlux
 import kotlinx.coroutines.reactor.awaitSingle
 import kotlinx.coroutines.reactor.awaitSingleOrNull
 import kotlinx.coroutines.reactor.mono
@@ -26,6 +29,7 @@ import org.springframework.boot.test.system.OutputCaptureExtension
 import org.springframework.dao.DataAccessResourceFailureException
 import org.springframework.transaction.reactive.executeAndAwait
 import reactor.core.publisher.Mono
+import reactor.core.publisher.Sinks
 import reactor.util.context.Context
 
 /**
@@ -110,16 +114,18 @@ internal class BlockedTransactionTest {
     fun callerFailsIfTheCleanUpOfAJoinedCallWaitsForItsCommit() = LedgerApplication.run("redislock.expiry=1s") {
         val ledger = Ledger().also { it.write(1).block(Await.PATIENCE) }
         val cleanUp = requiresNew.mono(ledger.replace(3).thenReturn(0))
+        val begun = Sinks.empty<Void>()
         val joined = mono {
             required.suspending {
                 try {
+                    begun.tryEmitEmpty()
                     awaitCancellation()
                 } finally {
                     withContext(NonCancellable) { cleanUp.awaitSingleOrNull() }
                 }
             }
         }
-        val work = ledger.replace(2).then(joined.timeout(TIMEOUT, Mono.empty()))
+        val work = ledger.replace(2).then(joined.timeout(begun.asMono().then(Mono.delay(TIMEOUT)), Mono.empty()))
 
         val call = ledger.start(locks.withLock(ledger.key) { operator.transactional(work) })
 
@@ -182,6 +188,40 @@ internal class BlockedTransactionTest {
         assertThat(ledger.committedRows()).containsExactly(2)
         assertThat(begun.get().wasClosedInTransaction).isFalse()
     }
+
+    /** The work's pause lets a rollback that does not wait go first. */
+    @Test
+    @Tag("slow")
+    @Tag("versions")
+    fun consumersWorkFinishesAlthoughTheStreamDoesNotStop(output: CapturedOutput) =
+        LedgerApplication.run("redislock.expiry=1s") {
+            val ledger = Ledger()
+            val begun = Sinks.empty<Void>()
+            val overdue = Sinks.empty<Void>()
+            val secondWrite = CompletableFuture<Void>()
+            val rows = flow {
+                try {
+                    emit(1)
+                    awaitCancellation()
+                } finally {
+                    withContext(NonCancellable) { secondWrite.await() }
+                }
+            }
+            val work = ledger.write(1).doOnSuccess { begun.tryEmitEmpty() }.then(overdue.asMono())
+                .then(Mono.delay(TIMEOUT)).then(ledger.write(2))
+                .doOnSuccess(secondWrite::complete).doOnError(secondWrite::completeExceptionally)
+            val finishing = locks.withLock("work", locks.defaults().finishOnCancel()) { work.thenReturn(0) }
+            val consumed = requiresNew.flow(rows).asFlux().flatMap { finishing }
+            val caller = required.lockedMono(ledger.key, consumed.takeUntilOther(begun.asMono()).last(0))
+            val call = ledger.start(caller)
+            Await.until("the stream is overdue") { "is rolled back although" in FlushedLog.read(output) }
+
+            overdue.tryEmitEmpty()
+
+            assertThat(secondWrite).succeedsWithin(Await.PATIENCE)
+            assertThat(call).failsWithin(Await.PATIENCE)
+            assertThat(ledger.committedRows()).isEmpty()
+        }
 
     private companion object {
         const val LONG_EXPIRY = "redislock.expiry=10m"

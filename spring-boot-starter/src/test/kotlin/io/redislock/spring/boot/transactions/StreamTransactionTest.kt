@@ -123,6 +123,24 @@ internal class StreamTransactionTest {
         assertThat(transactionOf(3)).isEqualTo(transactionOf(2))
     }
 
+    /** The test's thread both emits and cancels, so the stream itself cannot have a statement on its way. */
+    @ParameterizedTest
+    @MethodSource("consumers")
+    fun consumersWorkFinishesAfterACancelOnTheThreadOfTheStream(caller: Caller, passedOn: Boolean) = inApplication {
+        val emit = Sinks.empty<Void>()
+        val row = emit.asMono().thenReturn(1).concatWith(Mono.never())
+        val work = plain.finishingMono("work", write(1).then(gate.asMono()).then(write(2)).thenReturn(0))
+        val consumed = stream(caller, Shape.FLUX, if (passedOn) requiresNew.flux(row) else row).flatMap { work }
+        val call = start(caller, consumed.timeoutTo(Flux.empty()).then())
+        openWhenAwaited(emit)
+        Await.until("the work waits") { gate.currentSubscriberCount() > 0 }
+        timeout.tryEmitEmpty()
+        gate.tryEmitEmpty()
+
+        assertThat(call).failsWithin(Await.PATIENCE).withThrowableThat().withMessageContaining("Collect the stream")
+        assertWorkIsRolledBackIn(if (passedOn) 3 else 2)
+    }
+
     @Test
     fun failureThatSplitsFinishingWorkOfTheConsumerFailsTheCommit() = inApplication {
         val work = write(2).then(open(timeout)).then(gate.asMono()).then(write(3)).thenReturn(0)
@@ -432,6 +450,11 @@ internal class StreamTransactionTest {
     private fun write(row: Int) = database.write(0, row)
 
     private fun open(closed: Sinks.Empty<Void>): Mono<Void> = Mono.fromRunnable { closed.tryEmitEmpty() }
+
+    private fun openWhenAwaited(closed: Sinks.Empty<Void>) {
+        Await.until("a subscriber waits") { closed.currentSubscriberCount() > 0 }
+        closed.tryEmitEmpty()
+    }
 
     private fun fail(): Mono<Int> = Mono.error(CallTreeRun.PlannedFailure())
 

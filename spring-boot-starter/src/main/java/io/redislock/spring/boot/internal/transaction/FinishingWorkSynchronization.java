@@ -30,6 +30,12 @@ final class FinishingWorkSynchronization implements TransactionSynchronization, 
         return found != null && found.tracker.hasFinishingWorkOutside(inner);
     }
 
+    /** Waits as Spring is going to before it rolls back the transaction with these callbacks. */
+    static Mono<Void> awaitBeforeRollback(Set<TransactionSynchronization> callbacks) {
+        FinishingWorkSynchronization found = find(callbacks);
+        return found == null ? Mono.empty() : found.tracker.awaitBeforeRollback();
+    }
+
     static @Nullable FinishingWorkSynchronization find(Set<TransactionSynchronization> callbacks) {
         return (FinishingWorkSynchronization) TransactionState.readUnguarded(() ->
                 callbacks.stream().filter(FinishingWorkSynchronization.class::isInstance).findFirst()).orElse(null);

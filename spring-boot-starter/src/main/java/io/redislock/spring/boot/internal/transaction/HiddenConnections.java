@@ -16,6 +16,9 @@ import reactor.core.publisher.Mono;
  * Makes a body's further statements fail while its transaction is rolled back. The database would auto-commit them.
  * Each connection is replaced rather than removed, because Spring would open another. Spring's own rollback does not
  * look its connection up.
+ *
+ * <p>A {@link TransactionLoan} passes the replacements on to the consumer of a stream, so nothing may be hidden while
+ * that consumer's finishing work runs.
  */
 final class HiddenConnections {
 
