@@ -39,7 +39,7 @@ public interface LockProtectingWork {
         return false;
     }
 
-    /** The same as {@link #shouldFinishOnCancel}, for {@code stopOnCancel}. */
+    /** Tells {@code RedisLock.usingWhen} whether the lock was acquired with {@code stopOnCancel}. */
     default boolean shouldStopOnCancel() {
         return false;
     }

@@ -57,7 +57,7 @@ final class PerCallerCacheEntryLoad<T> {
         return result;
     }
 
-    /** Only Redis caches can. Others may log the loader's failure, or pass it to other callers. */
+    /** Returns true only for a Redis cache. Others may log the loader's failure, or pass it to other callers. */
     boolean canSkipCaching() {
         return RedisCacheWriterAndName.of(entry.cache()).isPresent();
     }

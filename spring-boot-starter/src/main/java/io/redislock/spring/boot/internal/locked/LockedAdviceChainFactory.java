@@ -77,7 +77,7 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
                         + "BlockingLocks.of(locks).withLock(key, lock -> bean.method()) from code that blocks.");
     }
 
-    /** For the chain of a proxy in which this factory could not be installed. */
+    /** Checks the chain of a proxy in which this factory could not be installed. */
     public static void checkLockIsOutermost(List<Object> advice, Findings findings) {
         if (advice.stream().limit(Math.max(0, indexOfLockPlaceholder(advice)))
                 .anyMatch(outer -> outer != ExposeInvocationInterceptor.INSTANCE)) {

@@ -69,7 +69,7 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
         return methods.values().stream().flatMap(method -> method.map(LockedMethod::job).stream());
     }
 
-    /** Only for a method that {@link #matches}. */
+    /** Call this only for a method that {@link #matches}. */
     Optional<LockedMethod> of(Method method, Class<?> targetClass) {
         return Objects.requireNonNull(
                 in(targetClass).get(LockedAnnotationDeclaration.findMostSpecificMethod(method, targetClass)));

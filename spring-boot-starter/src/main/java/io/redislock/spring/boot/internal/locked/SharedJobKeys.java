@@ -16,7 +16,7 @@ final class SharedJobKeys {
     @GuardedBy("this")
     private final Map<String, Map<String, Job>> jobsByKeyAndName = new HashMap<>();
 
-    /** Only the first rival is named, so that many beans of one class draw one finding each. */
+    /** Reports only the job's first rival, so that many beans of one class draw one finding each. */
     synchronized void checkAndAdd(String beanName, Job job) {
         if (!job.schedule().mayBeActive() || job.findings().isSuppressed(Mistake.REPEATED_JOB)) {
             return;

@@ -17,7 +17,7 @@ public final class PropertyValueChecks {
     private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
     private static final Pattern NONZERO_NUMBER = Pattern.compile("\\+?0*[1-9]\\d*");
     private static final Pattern BELOW_1000 = Pattern.compile("\\+?0*[1-9]\\d{0,2}");
-    /** For the other durations, such as a retry delay, less than a second is ordinary. */
+    /** Matches the long durations. For the others, such as a retry delay, less than a second is ordinary. */
     private static final Pattern RARELY_BELOW_A_SECOND =
             Pattern.compile("redislock\\.(.*expiry|auto-renew|wait-at-most|single-flight-wait|drain-timeout)");
     private static final Pattern INVISIBLE_CHARACTER = Pattern.compile("[\\p{Z}\\p{Cc}\\p{Cf}]");
