@@ -10,6 +10,7 @@ import java.util.EnumMap;
 import java.util.Map;
 
 import io.lettuce.core.RedisURI;
+import io.redislock.benchmarks.clients.BlockingClient;
 import io.redislock.benchmarks.clients.EndpointApplication;
 import io.redislock.benchmarks.clients.LockClient;
 import io.redislock.benchmarks.clients.LockLibrary;
@@ -84,6 +85,8 @@ final class Contender {
                     + EndpointApplication.start(uri, client, client(LockLibrary.REDISSON_DEFAULT)));
             case "call" -> answer("rate " + calls(client, library, Integer.parseInt(words[2]),
                     Boolean.parseBoolean(words[3]), Double.parseDouble(words[4])));
+            case "block" -> answer("rate " + ThreadLoad.perSecond((BlockingClient) client, library,
+                    Integer.parseInt(words[2]), Integer.parseInt(words[3]), Double.parseDouble(words[4])));
             case "annotated" -> answer("rate " + annotated(Integer.parseInt(words[2]), Double.parseDouble(words[3])));
             case "wait" -> waitFor(client, words[2]);
             case "hold" -> answer("bytes " + LockFootprint.held(client, library, Integer.parseInt(words[2])));

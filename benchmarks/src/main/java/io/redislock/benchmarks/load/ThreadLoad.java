@@ -1,26 +1,28 @@
 package io.redislock.benchmarks.load;
 
+import io.redislock.benchmarks.clients.BlockingClient;
+import io.redislock.benchmarks.clients.LockLibrary;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.LongAdder;
-import java.util.function.IntFunction;
 import java.util.stream.IntStream;
 
-/** Threads that repeat one blocking step for a while. */
+/** Threads that lock and unlock for a while. */
 public final class ThreadLoad {
 
     private ThreadLoad() {
     }
 
-    /** Returns the steps per second, counted once all threads have started. Throws if a step has failed. */
-    public static double perSecond(int threads, double seconds, IntFunction<Runnable> stepOfThread) {
+    /** Returns the cycles per second, counted once all threads have started. Throws if a cycle has failed. */
+    public static double perSecond(BlockingClient client, LockLibrary library, int threads, int keys, double seconds) {
         AtomicBoolean running = new AtomicBoolean(true);
         LongAdder done = new LongAdder();
-        List<CompletableFuture<Void>> ends = IntStream.range(0, threads).mapToObj(stepOfThread)
-                .map(step -> CompletableFuture.runAsync(() -> {
+        List<CompletableFuture<Void>> ends = IntStream.range(0, threads)
+                .mapToObj(thread -> library.key("blocking:" + thread % keys))
+                .map(key -> CompletableFuture.runAsync(() -> {
                     while (running.get()) {
-                        step.run();
+                        client.lockAndUnlock(key);
                         done.increment();
                     }
                 }, task -> new Thread(task).start())).toList();

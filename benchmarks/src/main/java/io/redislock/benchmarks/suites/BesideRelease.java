@@ -28,6 +28,10 @@ final class BesideRelease {
             return new Workload(setting, "call " + LockLibrary.REACTIVE_REDIS_LOCK + " " + callers + " " + hot, 3);
         }
 
+        static Workload blocking(Setting setting, int threads, int keys) {
+            return new Workload(setting, "block " + LockLibrary.REACTIVE_REDIS_LOCK + " " + threads + " " + keys, 3);
+        }
+
         static Workload annotated(Setting setting, int callers) {
             return new Workload(setting, "annotated " + LockLibrary.REACTIVE_REDIS_LOCK + " " + callers, 20);
         }

@@ -2,6 +2,7 @@ package io.redislock.benchmarks.suites;
 
 import io.redislock.benchmarks.clients.BlockingClient;
 import io.redislock.benchmarks.clients.LockLibrary;
+import io.redislock.benchmarks.clients.Release;
 import io.redislock.benchmarks.load.OpenClients;
 import io.redislock.benchmarks.load.Rounds;
 import io.redislock.benchmarks.load.ThreadLoad;
@@ -21,11 +22,7 @@ final class BlockingSuite implements Suite {
     private record Workload(Setting setting, int threads, int keys) {
 
         double perSecond(OpenClients clients, LockLibrary library, double seconds) {
-            BlockingClient client = (BlockingClient) clients.of(library);
-            return ThreadLoad.perSecond(threads, seconds, thread -> {
-                String key = library.key("blocking:" + thread % keys);
-                return () -> client.lockAndUnlock(key);
-            });
+            return ThreadLoad.perSecond((BlockingClient) clients.of(library), library, threads, keys, seconds);
         }
     }
 
@@ -46,6 +43,12 @@ final class BlockingSuite implements Suite {
 
     @Override
     public void run(Bench bench) {
+        Release release = bench.release();
+        if (release != null) {
+            BesideRelease.measure(name(), bench, release, WORKLOADS.stream()
+                    .map(each -> BesideRelease.Workload.blocking(each.setting, each.threads, each.keys)).toList());
+            return;
+        }
         double turn = bench.turnSeconds(WORKLOADS.size() * LIBRARIES.size()) / 2;
         try (OpenClients clients = bench.open(LIBRARIES)) {
             double warmUp = turn * (Bench.ROUNDS + 1);
