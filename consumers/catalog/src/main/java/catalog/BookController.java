@@ -24,7 +24,7 @@ class BookController {
     }
 
     @PostMapping("/books/{id}/loans")
-    @Locked(value = "'book:' + #id", waitAtMost = "0s", finishOnCancel = true)
+    @Locked(value = "'book:' + #id", waitAtMost = "0s")
     public Mono<Book> lend(@PathVariable long id) {
         return books.findById(id).flatMap(book -> books.save(new Book(id, book.copies() - 1)));
     }

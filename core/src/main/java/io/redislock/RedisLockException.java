@@ -36,7 +36,7 @@ public sealed abstract class RedisLockException extends RuntimeException
      * the work does not pass it.
      *
      * <pre>{@code
-     * locks.withLock("import", locks.defaults().noWait().finishOnCancel(), lock -> importAll())
+     * locks.withLock("import", locks.defaults().noWait(), lock -> importAll())
      *         .onErrorComplete(busy());
      * }</pre>
      *

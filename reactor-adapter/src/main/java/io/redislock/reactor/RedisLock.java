@@ -53,7 +53,7 @@ public interface RedisLock {
      *
      * <pre>{@code
      * Mono<Receipt> receipt = RedisLock.usingWhen(
-     *         locks.acquireOrFail("order:7", locks.defaults().noWait().finishOnCancel())
+     *         locks.acquireOrFail("order:7", locks.defaults().noWait())
      *                 .retryWhen(Retry.backoff(5, Duration.ofMillis(100)).jitter(0.5).filter(busy())
      *                         .onRetryExhaustedThrow((retry, last) -> last.failure())),
      *         lock -> charge(order));

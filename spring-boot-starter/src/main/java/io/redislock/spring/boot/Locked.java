@@ -15,7 +15,7 @@ import org.springframework.aot.hint.annotation.Reflective;
  * type that Spring can convert to them, such as {@code Flow}, or be a suspending function.
  *
  * <pre>{@code
- * @Locked(value = "'order:' + #id", finishOnCancel = true)
+ * @Locked("'order:' + #id")
  * Mono<Receipt> pay(String id, Card card) { ... }
  * }</pre>
  *
