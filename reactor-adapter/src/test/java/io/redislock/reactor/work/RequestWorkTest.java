@@ -26,7 +26,7 @@ class RequestWorkTest {
 
     private final VirtualLocks virtual = new VirtualLocks();
     private final ReactiveRedisLocks locks = virtual.locks;
-    private final RequestWork request = new RequestWork(true);
+    private final RequestWork request = new RequestWork(true, null);
     private final List<String> begun = new ArrayList<>();
     private final List<String> finished = new ArrayList<>();
     private boolean cancelled;

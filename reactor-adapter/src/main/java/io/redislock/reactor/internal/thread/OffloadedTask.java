@@ -5,8 +5,8 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Marks a thread of the library while it runs offloaded code. Like an event loop, it has no trace of its own, and can
- * tell when that code has returned.
+ * Marks a thread while it runs code that the library has offloaded to it. Like an event loop, it has no trace of its
+ * own, and can tell when that code has returned.
  */
 public final class OffloadedTask implements Runnable {
 
@@ -15,7 +15,7 @@ public final class OffloadedTask implements Runnable {
     private final Runnable code;
     private @Nullable List<Runnable> followUps;
 
-    OffloadedTask(Runnable code) {
+    public OffloadedTask(Runnable code) {
         this.code = code;
     }
 

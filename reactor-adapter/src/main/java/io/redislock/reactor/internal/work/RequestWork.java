@@ -47,6 +47,7 @@ public final class RequestWork {
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
 
     private final boolean awaitsWork;
+    private final @Nullable RequestLoop loop;
     private final ResponseLocks responseLocks = new ResponseLocks();
     private volatile boolean begun;
     private volatile boolean ended;
@@ -56,8 +57,12 @@ public final class RequestWork {
     /** Set once, under the monitor. */
     private volatile @Nullable Disconnect disconnect;
 
-    /** @param awaitsWork whether a disconnect waits for the work of this request */
-    public RequestWork(boolean awaitsWork) {
+    /**
+     * @param awaitsWork whether a disconnect waits for the work of this request
+     * @param loop {@code null} if the server does not run on Netty
+     */
+    public RequestWork(boolean awaitsWork, @Nullable RequestLoop loop) {
+        this.loop = loop;
         this.awaitsWork = awaitsWork;
     }
 
@@ -155,6 +160,16 @@ public final class RequestWork {
                 && !isUnscopedWorkRunning();
         left.holdsBackCall |= late;
         return late;
+    }
+
+    /**
+     * Returns the loop that should deliver a result to this caller now, or {@code null}. A nested call has none,
+     * because its enclosing lock would be held while the result waits there.
+     */
+    public static @Nullable RequestLoop findLoopForResult(ContextView caller) {
+        RequestWork request = of(caller);
+        RequestLoop loop = request == null || request.isAbandoned() ? null : request.loop;
+        return loop != null && WorkScope.current(caller) == null && loop.canTakeResult() ? loop : null;
     }
 
     /** Records a handle whose use the library cannot see. */

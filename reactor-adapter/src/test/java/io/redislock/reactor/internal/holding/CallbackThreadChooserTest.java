@@ -36,7 +36,7 @@ class CallbackThreadChooserTest {
                 new Class<?>[] {TimeSource.class}, (proxy, method, arguments) -> loopWithoutBudget);
 
         new CallbackThreadChooser(time, null, null, null, null, null).reportThenDeliver(LockKey.of("", "key"),
-                Context.empty(), () -> Caller.NONE, () -> events.add("report"), () -> events.add("result"));
+                Context.empty(), null, () -> Caller.NONE, () -> events.add("report"), () -> events.add("result"));
 
         assertThat(events).containsExactly("signal", "report", "result");
     }

@@ -81,7 +81,7 @@ class LateBodyWithoutServerTest {
         Mockito.doAnswer(call -> engine.acquireOrFail("tenant:" + call.getArgument(0), call.getArgument(1))
                         .map(lock -> Mockito.mock(RedisLock.class, AdditionalAnswers.delegatesTo(lock))))
                 .when(wrapping).acquireOrFail(Mockito.anyString(), Mockito.any(LockOptions.class));
-        RequestWork request = new RequestWork(false);
+        RequestWork request = new RequestWork(false, null);
 
         respondWith(wrapping, request);
 
@@ -97,7 +97,7 @@ class LateBodyWithoutServerTest {
         Mockito.doAnswer(call -> call.<Function<RedisLock, ?>>getArgument(2).apply(Mockito.mock(RedisLock.class)))
                 .when(mock).withLock(Mockito.anyString(), Mockito.any(LockOptions.class), Mockito.any());
 
-        respondWith(mock, new RequestWork(false));
+        respondWith(mock, new RequestWork(false, null));
     }
 
     private static void respondWith(ReactiveRedisLocks locks, RequestWork request) {

@@ -9,6 +9,7 @@ import io.redislock.reactor.withLocksAndAwait
 import io.redislock.spring.boot.Locked
 import io.redislock.test.InMemoryLocks
 import java.time.Duration
+import kotlinx.coroutines.Dispatchers
 import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.reactive.asFlow
 import kotlinx.coroutines.reactor.asFlux
@@ -74,7 +75,7 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
     private val stopping = locks.defaults().stopOnCancel()
     private val database = ConnectionFactories.get("r2dbc:h2:mem:///shop")
 
-    private fun locked(form: String, id: String, work: Mono<String>): Mono<String> = when (form) {
+    fun locked(form: String, id: String, work: Mono<String>): Mono<String> = when (form) {
         "withLock" -> locks.withLock(id) { work }
         "withLocks" -> locks.withLocks(listOf(id, "$id:other")) { work }
         "withLockCallable" -> locks.withLockCallable(id) { checkNotNull(work.block()) }
@@ -85,6 +86,8 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
         "annotated" -> methods.single(id, work)
         "annotatedKeys" -> methods.keys(id, work)
         "annotatedSuspending" -> mono { methods.suspending(id, work) }
+        "unconfined" -> mono(Dispatchers.Unconfined) { locks.withLockAndAwait(id) { work.awaitSingle() } }
+        "unconfinedAnnotated" -> mono(Dispatchers.Unconfined) { methods.suspending(id, work) }
         "otherLocks" -> otherLocks.withLock(id) { work }
         "finishOnCancel" -> locks.withLock(id, locks.defaults().finishOnCancel()) { work }
         "withLockMany" -> locks.withLockMany(id) { work }.last()

@@ -1,6 +1,9 @@
 package io.redislock.spring.boot.internal.web;
 
+import io.netty.util.internal.ThreadExecutorMap;
+import io.redislock.reactor.internal.work.RequestLoop;
 import io.redislock.reactor.internal.work.RequestWork;
+import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
@@ -38,7 +41,8 @@ public final class RequestWorkHandler implements HttpHandler {
         boolean onNetty = response.bufferFactory() instanceof NettyDataBufferFactory;
         HttpMethod method = request.getMethod();
         boolean awaitsWork = onNetty && !HttpMethod.GET.equals(method) && !HttpMethod.HEAD.equals(method);
-        RequestWork work = new RequestWork(awaitsWork);
+        Executor loop = ThreadExecutorMap.currentExecutor();
+        RequestWork work = new RequestWork(awaitsWork, onNetty && loop != null ? new RequestLoop(loop) : null);
         Mono<Void> handled = delegate.handle(onNetty ? WholeBodyRequest.of(request, work) : request, response);
         return new MonoOperator<Void, Void>(handled) {
             @Override

@@ -1,0 +1,189 @@
+package io.redislock.reactor.work;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.redislock.LockLostException;
+import io.redislock.LockOptions;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.internal.work.RequestLoop;
+import io.redislock.reactor.internal.work.RequestWork;
+import io.redislock.reactor.support.VirtualLocks;
+import io.redislock.testsupport.Await;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.channels.Selector;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+import org.reactivestreams.Publisher;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Schedulers;
+
+/** Which results return to the event loop of their request. The test runs the loop's tasks itself. */
+class RequestLoopTest {
+
+    private final VirtualLocks virtual = new VirtualLocks();
+    private final ReactiveRedisLocks locks = virtual.locks;
+    private final Queue<Runnable> tasks = new ArrayDeque<>();
+    private final List<Object> results = new ArrayList<>();
+    private boolean shutDown;
+    private Selector sockets;
+    private Thread loop;
+    private RequestWork request;
+
+    @BeforeEach
+    void startLoop() throws IOException {
+        CompletableFuture<RequestLoop> started = new CompletableFuture<>();
+        sockets = Selector.open();
+        loop = new Thread(() -> {
+            started.complete(new RequestLoop(this::enqueue));
+            try {
+                sockets.select();
+            } catch (IOException failure) {
+                throw new UncheckedIOException(failure);
+            }
+            while (!Thread.interrupted()) {
+                LockSupport.park();
+            }
+        });
+        loop.start();
+        request = new RequestWork(true, started.join());
+        Await.until("the loop is idle", () -> loop.getStackTrace()[0].isNativeMethod()
+                && loop.getStackTrace()[0].getClassName().startsWith("sun.nio.ch"));
+    }
+
+    @AfterEach
+    void close() throws Exception {
+        loop.interrupt();
+        loop.join();
+        sockets.close();
+        virtual.close();
+    }
+
+    @Test
+    void resultWaitsForTheLoopAfterItsLockIsFree() {
+        handle(locked("order"));
+        assertThat(results).isEmpty();
+        assertThat(locks.holds()).isEmpty();
+
+        tasks.remove().run();
+        virtual.pass(Duration.ofSeconds(1));
+
+        assertThat(results).containsExactly("order");
+    }
+
+    @Test
+    void loopThatDoesNotStartTheResultLosesIt() {
+        handle(locked("order"));
+
+        virtual.pass(Duration.ofMillis(50));
+        assertThat(results).containsExactly("order");
+
+        tasks.remove().run();
+        assertThat(results).containsExactly("order");
+    }
+
+    @Test
+    void parkedLoopGetsNoResult() {
+        sockets.wakeup();
+        Await.until("the loop is parked", () -> loop.getState() == Thread.State.WAITING);
+
+        handle(locked("order"));
+
+        assertThat(results).containsExactly("order");
+    }
+
+    @Test
+    void loopThatIsShutDownGetsNoResult() {
+        shutDown = true;
+
+        handle(locked("order"));
+
+        assertThat(results).containsExactly("order");
+    }
+
+    @Test
+    void loopGetsOneResultOfABatchAtATime() {
+        handle(Flux.just("a", "b", "c").flatMap(this::locked));
+        assertThat(results).containsExactly("b", "c");
+
+        tasks.remove().run();
+
+        assertThat(results).containsExactly("b", "c", "a");
+    }
+
+    @Test
+    void enclosingLockIsNotHeldWhileAResultWaits() {
+        handle(locks.withLock("outer", lock -> locked("inner")));
+
+        assertThat(locks.holds()).isEmpty();
+        assertThat(tasks).hasSize(1);
+    }
+
+    @Test
+    void configuredSchedulerKeepsItsResults() {
+        ReactiveRedisLocks scheduled = virtual.locksOn(Schedulers.immediate());
+
+        handle(scheduled.withLock("order", lock -> Mono.just("order")));
+
+        assertThat(results).containsExactly("order");
+    }
+
+    @Test
+    void jobThatOutlivesItsRequestLeavesTheLoopAlone() {
+        request.onEnd();
+
+        handle(locked("order"));
+
+        assertThat(results).containsExactly("order");
+    }
+
+    @Test
+    void renewalAndLossNeedNoLoop() {
+        handle(locks.withLock("long", LockOptions.defaults().expiry(Duration.ofSeconds(3)), lock -> Mono.never()));
+        virtual.pass(Duration.ofSeconds(10));
+        assertThat(results).isEmpty();
+
+        locks.query("long").flatMap(owner -> locks.release("long", owner)).subscribe();
+        virtual.pass(Duration.ofSeconds(3));
+
+        assertThat(results).singleElement().isInstanceOf(LockLostException.class);
+        assertThat(tasks).isEmpty();
+    }
+
+    @Test
+    void closingWaitsForTheResult() {
+        handle(locked("order"));
+        CompletableFuture<Void> closed = locks.close().toFuture();
+        assertThat(closed).isNotDone();
+
+        tasks.remove().run();
+
+        assertThat(results).containsExactly("order");
+        assertThat(closed).isCompleted();
+    }
+
+    private void enqueue(Runnable task) {
+        if (shutDown) {
+            throw new RejectedExecutionException("shut down");
+        }
+        tasks.add(task);
+    }
+
+    private Mono<String> locked(String key) {
+        return locks.withLock(key, lock -> Mono.just(key));
+    }
+
+    private void handle(Publisher<?> handler) {
+        Flux.from(handler).contextWrite(request::addToContext).subscribe(results::add, results::add);
+    }
+}
