@@ -27,8 +27,11 @@ import org.junit.jupiter.params.provider.ValueSource
 import org.springframework.boot.test.system.CapturedOutput
 import org.springframework.boot.test.system.OutputCaptureExtension
 import org.springframework.dao.DataAccessResourceFailureException
+import org.springframework.r2dbc.core.DatabaseClient
 import org.springframework.transaction.reactive.executeAndAwait
+import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
+import reactor.core.publisher.SignalType
 import reactor.core.publisher.Sinks
 import reactor.util.context.Context
 
@@ -222,6 +225,31 @@ internal class BlockedTransactionTest {
             assertThat(call).failsWithin(Await.PATIENCE)
             assertThat(ledger.committedRows()).isEmpty()
         }
+
+    /** The clean-up's first statement waits on the connection, behind that of the consumer's work. */
+    @Test
+    @EnabledIfSystemProperty(named = "redislock.postgres", matches = ".+")
+    fun cleanUpOfAStreamIsNotAutoCommittedAfterItsConsumersWork() = LedgerApplication.run(LONG_EXPIRY) {
+        val ledger = Ledger()
+        val begun = Sinks.empty<Void>()
+        val cleanedUp = CompletableFuture<SignalType>()
+        val cleanUp = ledger.write(2).then(ledger.write(3)).then(ledger.write(4)).doFinally(cleanedUp::complete)
+        val rows = Flux.usingWhen(
+            Mono.just(0),
+            { ledger.write(1).thenReturn(1).concatWith(Mono.never()) },
+            { cleanUp.onErrorComplete() },
+        )
+        val sleep = DatabaseClient.create(database).sql("select pg_sleep(0.3)").then()
+        val work = Mono.`when`(sleep, Mono.fromRunnable<Void> { begun.tryEmitEmpty() }).thenReturn(0)
+        val finishing = locks.withLock("work", locks.defaults().finishOnCancel()) { work }
+        val consumed = requiresNew.flux(rows).flatMap { finishing }
+
+        val call = ledger.start(required.lockedMono(ledger.key, consumed.takeUntilOther(begun.asMono()).last(0)))
+
+        assertThat(call).failsWithin(Await.PATIENCE)
+        assertThat(cleanedUp).succeedsWithin(Await.PATIENCE)
+        assertThat(ledger.committedRows()).isEmpty()
+    }
 
     private companion object {
         const val LONG_EXPIRY = "redislock.expiry=10m"

@@ -20,7 +20,7 @@ import reactor.core.publisher.Flux
 /** Transactional methods and operator beans, with locks in memory, on the database of [GeneratedTests]. */
 internal class LedgerApplication(
     private val beans: ApplicationContext,
-    private val database: ObservedDatabase,
+    val database: ObservedDatabase,
     /** It has a single connection. */
     val secondDatabase: ObservedDatabase,
 ) {
