@@ -26,6 +26,7 @@ import org.junit.jupiter.api.Test;
 import org.reactivestreams.Publisher;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
 import reactor.core.scheduler.Schedulers;
 
 /** Which results return to the event loop of their request. The test runs the loop's tasks itself. */
@@ -34,7 +35,9 @@ class RequestLoopTest {
     private final VirtualLocks virtual = new VirtualLocks();
     private final ReactiveRedisLocks locks = virtual.locks;
     private final Queue<Runnable> tasks = new ArrayDeque<>();
+    private final Sinks.Empty<Void> gate = Sinks.empty();
     private final List<Object> results = new ArrayList<>();
+    private boolean onEventLoop = true;
     private boolean shutDown;
     private Selector sockets;
     private Thread loop;
@@ -45,7 +48,7 @@ class RequestLoopTest {
         CompletableFuture<RequestLoop> started = new CompletableFuture<>();
         sockets = Selector.open();
         loop = new Thread(() -> {
-            started.complete(new RequestLoop(this::enqueue));
+            started.complete(new RequestLoop(this::enqueue, () -> onEventLoop));
             try {
                 sockets.select();
             } catch (IOException failure) {
@@ -112,13 +115,33 @@ class RequestLoopTest {
     }
 
     @Test
-    void loopGetsOneResultOfABatchAtATime() {
-        handle(Flux.just("a", "b", "c").flatMap(this::locked));
-        assertThat(results).containsExactly("b", "c");
+    void loopGetsNoResultOfABatch() {
+        handle(Flux.just("a", "b").flatMap(key -> locks.withLock(key, lock -> gate.asMono().thenReturn(key)))
+                .concatWith(locked("last")));
+
+        gate.tryEmitEmpty();
+
+        assertThat(results).containsExactly("a", "b", "last");
+    }
+
+    @Test
+    void loopGetsTheResultsOfCallsThatFollowEachOther() {
+        handle(locked("a").concatWith(locked("b")));
 
         tasks.remove().run();
+        assertThat(results).containsExactly("a");
+        tasks.remove().run();
 
-        assertThat(results).containsExactly("b", "c", "a");
+        assertThat(results).containsExactly("a", "b");
+    }
+
+    @Test
+    void loopGetsNoResultOfWorkOnAThreadThatMayBlock() {
+        onEventLoop = false;
+
+        handle(locked("order"));
+
+        assertThat(results).containsExactly("order");
     }
 
     @Test

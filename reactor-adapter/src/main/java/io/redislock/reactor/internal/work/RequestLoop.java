@@ -6,16 +6,24 @@ import io.redislock.reactor.internal.time.Deadlines;
 import java.time.Duration;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
+import reactor.core.scheduler.Schedulers;
 
 /**
  * The event loop of a request's connection, to which the results of its lock calls return. The response is then encoded
  * by the thread that writes it, as it is without a lock, and does not hold up the replies to other calls.
  *
  * <p>A result must not depend on that loop, which may be waiting for this very result. A loop that is parked therefore
- * gets none, and one that is slow to start a result loses it to another thread. A loop also gets only one result of a
- * request at a time, so that a batch of items neither runs on a single thread nor starves the other connections.
+ * gets none, and one that is slow to start a result loses it to another thread.
+ *
+ * <p>The loop serves other connections too, so it is <i>spared</i> all further results of a request:
+ * <ul>
+ * <li>whose calls overlap, as in a batch. A single result could make it the thread that drains a {@code flatMap}; or
+ * <li>whose work has ended on a thread that may block, because the steps after it may block too.
+ * </ul>
  */
 public final class RequestLoop {
 
@@ -24,24 +32,43 @@ public final class RequestLoop {
 
     private final Thread thread = Thread.currentThread();
     private final Executor loop;
+    private final BooleanSupplier isOnAnyEventLoop;
+    private final AtomicBoolean resultIsDue = new AtomicBoolean();
     private final AtomicReference<@Nullable Delivery> waiting = new AtomicReference<>();
+    private volatile boolean spared;
 
     /** This must be called on the given event loop. */
-    public RequestLoop(Executor loop) {
+    public RequestLoop(Executor loop, BooleanSupplier isOnAnyEventLoop) {
         this.loop = loop;
+        this.isOnAnyEventLoop = isOnAnyEventLoop;
     }
 
-    /** An idle loop waits for its sockets in native code, which counts as runnable. */
-    boolean canTakeResult() {
-        return thread != Thread.currentThread() && waiting.get() == null && thread.getState() == Thread.State.RUNNABLE;
+    void onOutermostLockGranted() {
+        if (resultIsDue.getAndSet(true)) {
+            spared = true;
+        }
     }
 
-    /** @param elsewhere gets the result if the loop does not. It may be called on a timer thread. */
-    public void deliver(Runnable result, Deadlines deadlines, Executor elsewhere) {
-        Delivery delivery = new Delivery(result, elsewhere);
+    void onWorkEnded() {
+        if (!isOnAnyEventLoop.getAsBoolean() && !OffloadedTask.isRunning() && !Schedulers.isInNonBlockingThread()) {
+            spared = true;
+        }
+    }
+
+    /**
+     * Returns false, and runs nothing, if the loop should not get the result.
+     *
+     * @param late gets the result if the loop fails to start it. It may be called on a timer thread.
+     */
+    public boolean tryDeliver(Runnable result, Deadlines deadlines, Executor late) {
+        resultIsDue.set(false);
+        // An idle loop waits for its sockets in native code, which counts as runnable.
+        if (spared || thread == Thread.currentThread() || thread.getState() != Thread.State.RUNNABLE) {
+            return false;
+        }
+        Delivery delivery = new Delivery(result, late);
         if (!waiting.compareAndSet(null, delivery)) {
-            elsewhere.execute(result);
-            return;
+            return false;
         }
         deadlines.set(delivery, PATIENCE);
         try {
@@ -49,16 +76,17 @@ public final class RequestLoop {
         } catch (RejectedExecutionException shutDown) {
             delivery.due();
         }
+        return true;
     }
 
     private final class Delivery extends Deadline implements Runnable {
 
         private final Runnable result;
-        private final Executor elsewhere;
+        private final Executor late;
 
-        Delivery(Runnable result, Executor elsewhere) {
+        Delivery(Runnable result, Executor late) {
             this.result = result;
-            this.elsewhere = elsewhere;
+            this.late = late;
         }
 
         @Override
@@ -71,7 +99,7 @@ public final class RequestLoop {
         @Override
         protected void due() {
             if (tryClaim()) {
-                elsewhere.execute(result);
+                late.execute(result);
             }
         }
 

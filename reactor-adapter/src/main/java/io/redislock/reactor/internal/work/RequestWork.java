@@ -163,18 +163,29 @@ public final class RequestWork {
     }
 
     /**
-     * Returns the loop that should deliver a result to this caller now, or {@code null}. A nested call has none,
-     * because its enclosing lock would be held while the result waits there.
+     * Returns the loop to offer the outcome of a release to, or {@code null}. A nested call has none, because its
+     * enclosing lock would be held while the result waits there.
      */
     public static @Nullable RequestLoop findLoopForResult(ContextView caller) {
         RequestWork request = of(caller);
         RequestLoop loop = request == null || request.isAbandoned() ? null : request.loop;
-        return loop != null && WorkScope.current(caller) == null && loop.canTakeResult() ? loop : null;
+        return WorkScope.current(caller) == null ? loop : null;
+    }
+
+    /** Call this on the thread on which work has ended, which need not be the one that releases its lock. */
+    public static void onWorkEnded(ContextView caller) {
+        RequestWork request = of(caller);
+        if (request != null && request.loop != null) {
+            request.loop.onWorkEnded();
+        }
     }
 
     /** Records a handle whose use the library cannot see. */
     public void markBegun() {
         begun = true;
+        if (loop != null) {
+            loop.onOutermostLockGranted();
+        }
     }
 
     /**
@@ -183,7 +194,10 @@ public final class RequestWork {
      * @param scope {@code null} for the work of Reactor's {@code usingWhen}, and for a response body
      */
     public Disposable track(String key, Duration expiry, TimeSource time, boolean awaited, @Nullable WorkScope scope) {
-        markBegun();
+        begun = true;
+        if (loop != null && (scope == null || scope.outer() == null)) {
+            loop.onOutermostLockGranted();
+        }
         if (!awaitsWork) {
             return Disposables.disposed();
         }

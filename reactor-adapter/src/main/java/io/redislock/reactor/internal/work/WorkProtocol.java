@@ -104,6 +104,7 @@ public final class WorkProtocol {
      *     step, so its lease is not handed off.
      */
     public void end(@Nullable WorkEnd succeeded) {
+        RequestWork.onWorkEnded(caller);
         endedOn = Thread.currentThread();
         success = succeeded;
         scope.exitAndReleaseIfLast();

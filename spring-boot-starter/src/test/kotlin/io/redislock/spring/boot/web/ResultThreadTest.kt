@@ -10,6 +10,7 @@ import java.net.http.HttpResponse
 import java.util.UUID
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.AfterAll
+import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.TestInstance
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.ValueSource
@@ -33,6 +34,10 @@ internal class ResultThreadTest {
                 .map { if (Thread.currentThread() == loop) "own loop" else Thread.currentThread().name }
         }
 
+        @GetMapping("/block")
+        fun block(): Mono<String> = locks.withLockCallable(UUID.randomUUID().toString()) { "done" }
+            .mapNotNull { Mono.just(it).hide().block() }
+
         @GetMapping("/wait/{how}")
         fun waitOnTheLoop(@PathVariable("how") how: String): Mono<String> = Mono.deferContextual { request ->
             val result = locks.withLock(UUID.randomUUID().toString()) { Mono.just("done") }
@@ -55,7 +60,7 @@ internal class ResultThreadTest {
     /** A loop that is loading classes, or has no processor, can miss a result. */
     @ParameterizedTest
     @ValueSource(
-        strings = ["withLock", "withLocks", "withLockCallable", "usingWhen", "monoUsingWhen", "withLockMany",
+        strings = ["withLock", "withLocks", "usingWhen", "monoUsingWhen", "withLockMany",
             "annotated", "annotatedFlux", "unconfined", "unconfinedAnnotated"],
     )
     fun resultReturnsToTheLoopOfItsRequest(form: String) =
@@ -65,6 +70,11 @@ internal class ResultThreadTest {
     @ValueSource(strings = ["parked", "spinning"])
     fun handlerThatWaitsOnItsLoopGetsTheResult(how: String) {
         assertThat(get("/wait/$how")).isEqualTo("done")
+    }
+
+    @Test
+    fun stepAfterBlockingWorkMayBlock() {
+        assertThat(List(20) { get("/block") }).containsOnly("done")
     }
 
     private fun get(path: String): String {

@@ -41,15 +41,23 @@ public final class RequestWorkHandler implements HttpHandler {
         boolean onNetty = response.bufferFactory() instanceof NettyDataBufferFactory;
         HttpMethod method = request.getMethod();
         boolean awaitsWork = onNetty && !HttpMethod.GET.equals(method) && !HttpMethod.HEAD.equals(method);
-        Executor loop = ThreadExecutorMap.currentExecutor();
-        RequestWork work = new RequestWork(awaitsWork, onNetty && loop != null ? new RequestLoop(loop) : null);
+        RequestWork work = new RequestWork(awaitsWork, onNetty ? findCurrentLoop() : null);
+        DroppedBody body = new DroppedBody();
+        if (onNetty) {
+            response.beforeCommit(() -> body);
+        }
         Mono<Void> handled = delegate.handle(onNetty ? WholeBodyRequest.of(request, work) : request, response);
         return new MonoOperator<Void, Void>(handled) {
             @Override
             public void subscribe(CoreSubscriber<? super Void> server) {
-                source.subscribe(new RequestSubscriber(server, response, work));
+                source.subscribe(new RequestSubscriber(server, response, body, work));
             }
         };
+    }
+
+    private static @Nullable RequestLoop findCurrentLoop() {
+        Executor loop = ThreadExecutorMap.currentExecutor();
+        return loop == null ? null : new RequestLoop(loop, () -> ThreadExecutorMap.currentExecutor() != null);
     }
 
     /**
@@ -68,14 +76,17 @@ public final class RequestWorkHandler implements HttpHandler {
 
         private final CoreSubscriber<? super Void> server;
         private final ServerHttpResponse response;
+        private final DroppedBody body;
         private final RequestWork work;
         private final Context context;
         private final AtomicBoolean signalled = new AtomicBoolean();
         private Subscription upstream = Operators.emptySubscription();
 
-        RequestSubscriber(CoreSubscriber<? super Void> server, ServerHttpResponse response, RequestWork work) {
+        RequestSubscriber(CoreSubscriber<? super Void> server, ServerHttpResponse response, DroppedBody body,
+                RequestWork work) {
             this.server = server;
             this.response = response;
+            this.body = body;
             this.work = work;
             this.context = work.addToContext(server.currentContext());
         }
@@ -101,6 +112,7 @@ public final class RequestWorkHandler implements HttpHandler {
             work.onDisconnect(() -> {
                 signalled.set(true);
                 upstream.cancel();
+                body.cancelIfDisconnected(response);
                 work.responseLocks().release(loss -> { });
             });
         }
@@ -118,12 +130,14 @@ public final class RequestWorkHandler implements HttpHandler {
         @Override
         public void onError(Throwable failure) {
             work.onEnd();
+            body.cancelIfDisconnected(response);
             work.responseLocks().release(loss -> signal(failure));
         }
 
         @Override
         public void onComplete() {
             work.onEnd();
+            body.cancelIfDisconnected(response);
             work.responseLocks().release(this::signal);
         }
 
