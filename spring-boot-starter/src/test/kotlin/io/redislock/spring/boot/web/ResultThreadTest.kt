@@ -60,8 +60,10 @@ internal class ResultThreadTest {
     /** A loop that is loading classes, or has no processor, can miss a result. */
     @ParameterizedTest
     @ValueSource(
-        strings = ["withLock", "withLocks", "usingWhen", "monoUsingWhen", "withLockMany",
-            "annotated", "annotatedFlux", "unconfined", "unconfinedAnnotated"],
+        strings = [
+            "withLock", "withLocks", "usingWhen", "monoUsingWhen", "withLockMany", "annotated", "annotatedFlux",
+            "unconfined", "unconfinedAnnotated",
+        ],
     )
     fun resultReturnsToTheLoopOfItsRequest(form: String) =
         Await.until("a result of $form returns") { get("/thread/$form") == "own loop" }
