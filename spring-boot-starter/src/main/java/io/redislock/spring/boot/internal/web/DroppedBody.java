@@ -16,7 +16,7 @@ import reactor.core.publisher.Operators;
  *
  * <p>Spring takes a stream's first element before it hands the stream to the server. If the connection has just closed,
  * Reactor Netty fails the write without subscribing, and that failure ends the request before the server's cancel
- * arrives. Nobody then cancels the stream, so a lock around it would be renewed for an hour.
+ * arrives. The stream is then never cancelled, so a lock around it would be renewed for an hour.
  *
  * <p>A decorator of the response would be simpler, but applications cast the response to the server's own types.
  */
