@@ -76,6 +76,11 @@ class Work implements OrderController.Payments, Products.Catalog, ReportCache.Re
     }
 
     @Override
+    public Mono<Void> sendOutboxBatch() {
+        return Mono.empty();
+    }
+
+    @Override
     public int archiveWithJdbc(LocalDate day) {
         job("archive").block();
         return 1;

@@ -10,9 +10,9 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.composed.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.flight.SingleFlightRegistry;
+import io.redislock.reactor.internal.holding.Drain;
 import io.redislock.reactor.internal.holding.CallbackThreadChooser;
 import io.redislock.reactor.internal.holding.HolderNoteWriter;
 import io.redislock.reactor.internal.holding.LeaseServices;
@@ -26,6 +26,7 @@ import io.redislock.reactor.internal.overload.AdmissionControl;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.OutageReporter;
 import io.redislock.reactor.internal.time.TimeSource;
+import io.redislock.reactor.internal.usingwhen.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
@@ -41,6 +42,7 @@ import java.util.Optional;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
+import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 import reactor.util.context.ContextView;
@@ -70,7 +72,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
             LocksSettings settings) {
         this.store = store;
         this.time = TimeSource.of(clock);
-        this.closing = new ShutdownPhaseTracker(time, settings.drainsBareHandles());
+        this.closing = new ShutdownPhaseTracker(time, settings.drainTimeoutChosen());
         OutageReporter outages = OutageReporter.forLocks(time, key -> store.serverOf(lockKey(key)));
         LockListener listener = new SafeListener(settings.listeners(), outages);
         AdmissionControl admission = new AdmissionControl(store, settings.maxPending(), listener, time);
@@ -88,7 +90,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         requireSupported(defaults);
         this.lowLevel = new LowLevelOperations(store, time, closing, signals, leases, table, defaults);
         Disposable threads = time.applicationCodeExecutor().retainThreads();
-        this.closed = closing.drainAndClose(drainTimeout, settings.closeTimeout(), this::dismiss)
+        this.closed = Mono.deferContextual(closer ->
+                        drainAndClose(Drain.of(drainTimeout, settings.drainTimeoutChosen(), closer), settings))
                 .doOnTerminate(outages::stopRecordingFailures)
                 .then(Mono.defer(store::close))
                 .doOnTerminate(leases::stopTimersAndFlushWarnings)
@@ -199,14 +202,23 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         }));
     }
 
+    private Mono<Void> drainAndClose(Drain drain, LocksSettings settings) {
+        Disposable streams = drain.forStreams().equals(drain.timeout()) ? Disposables.disposed()
+                : time.delayThenLeaveTimerThread(drain.forStreams())
+                        .concatWith(time.delayThenLeaveTimerThread(Drain.CHECK_INTERVAL).repeat())
+                        .any(due -> holds.tryStopAwaitingStreams()).subscribe();
+        return closing.drainAndClose(drain.timeout(), settings.closeTimeout(), () -> dismiss(drain))
+                .doOnTerminate(streams::dispose);
+    }
+
     /** Ends what the present phase of closing no longer allows. The last phase cancels the running work. */
-    private void dismiss() {
+    private void dismiss(Drain drain) {
         if (closing.isClosed()) {
             WorkCancelledByCloseWarning unfinished = new WorkCancelledByCloseWarning();
             table.inspect(unfinished::countIfFinishOnCancel, (first, callers) -> { });
-            unfinished.logIfAnyCounted(drainTimeout);
+            unfinished.logIfAnyCounted(drain.timeout());
         } else {
-            holds.logStartOfDrain(drainTimeout);
+            holds.onStartOfDrain(drain.timeout());
         }
         table.dismiss();
     }
@@ -229,8 +241,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
             return acquisition(lockKey, options.aroundWork(), emptyWhenBusy).contextWrite(Function.identity());
         }
         Mono<RedisLock> asRequested = acquisition(lockKey, options, emptyWhenBusy);
-        return CallContext.of(context).acquiringScope() != null ? asRequested
-                : ReactorUsingWhen.choose(() -> acquisition(lockKey, options.aroundWork(), emptyWhenBusy), asRequested);
+        return CallContext.of(context).acquiringScope() != null ? asRequested : ReactorUsingWhen.detect(asRequested);
     }
 
     private Mono<RedisLock> acquisition(LockKey lockKey, LockOptions options, boolean emptyWhenBusy) {

@@ -6,19 +6,26 @@ import io.redislock.LockState;
 import io.redislock.internal.lease.Expiry;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.composed.KeptKeyTurn;
 import io.redislock.reactor.internal.holding.HeldLease;
+import io.redislock.reactor.internal.holding.CallTerms;
 import io.redislock.reactor.internal.holding.ReentrantHolders;
 import io.redislock.reactor.internal.holding.ReleaseSender.Outcome;
+import io.redislock.reactor.internal.kept.AcquisitionInOwners;
+import io.redislock.reactor.internal.kept.KeepableLock;
+import io.redislock.reactor.internal.kept.LeaseOwner;
+import io.redislock.reactor.internal.kept.Turn;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.work.ThreadLocalRestoringSubscriber;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import io.redislock.reactor.internal.work.WorkEnd;
 import java.lang.ref.Reference;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
@@ -26,27 +33,28 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /** The user's handle. What it returns keeps it reachable, because a lease without a handle is no longer renewed. */
-final class LockHandle implements RedisLock, KeptKeyTurn.Lock {
-
-    private static final AtomicReferenceFieldUpdater<LockHandle, KeptKeyTurn> TURN =
-            AtomicReferenceFieldUpdater.newUpdater(LockHandle.class, KeptKeyTurn.class, "turn");
+final class LockHandle implements RedisLock, KeepableLock {
 
     private final HeldLease held;
     private final ReentrantHolders.Holder holder;
     /** The handle that acquired the lease, which is renewed only while that one is reachable. */
     private final LockHandle first;
+    private final LockOptions options;
+    /** Is set once at most. */
+    private volatile @Nullable CallTerms terms;
     private volatile @Nullable Disposable afterRelease;
-    /** Present until the release, if the lock was acquired inside a transaction. */
-    private volatile @Nullable KeptKeyTurn turn;
+    /** Changes only under the monitor, which is the holder's, because the application can lock on this object. */
+    private volatile List<Turn> turns = List.of();
 
     LockHandle(HeldLease held) {
-        this(held, held.holders().firstHolder(), null);
+        this(held, held.holders().firstHolder(), null, held.options());
     }
 
-    private LockHandle(HeldLease held, ReentrantHolders.Holder holder, @Nullable LockHandle first) {
+    private LockHandle(HeldLease held, ReentrantHolders.Holder holder, @Nullable LockHandle first, LockOptions own) {
         this.held = held;
         this.holder = holder;
         this.first = first == null ? this : first;
+        this.options = own;
     }
 
     RedisLock asJobOfLeader() {
@@ -62,20 +70,21 @@ final class LockHandle implements RedisLock, KeptKeyTurn.Lock {
     @Override
     public void onUsed() {
         held.onUsed();
-        KeptKeyTurn current = turn;
-        if (current != null) {
-            current.onUsed(this);
+        if (terms != null) {
+            terms.start(Duration.ZERO);
         }
+        turns.forEach(turn -> turn.onUsed(this));
     }
 
     @Override
-    public void addTurn(KeptKeyTurn inner) {
-        turn = inner.inside(turn);
-    }
-
-    @Override
-    public void renewAsWork() {
-        held.renewAsWork(first);
+    public void addTurn(Turn turn) {
+        synchronized (holder) {
+            if (holder.isOpen()) {
+                turns = Stream.concat(turns.stream(), Stream.of(turn)).toList();
+                return;
+            }
+        }
+        turn.dispose();
     }
 
     void disposeAfterRelease(Disposable disposable) {
@@ -84,7 +93,7 @@ final class LockHandle implements RedisLock, KeptKeyTurn.Lock {
 
     /** Releases a lock whose subscriber was cancelled. */
     void abandon(ContextView context) {
-        releaseStep(context).start().run();
+        releaseHolder(context).start().run();
     }
 
     @Override
@@ -94,7 +103,7 @@ final class LockHandle implements RedisLock, KeptKeyTurn.Lock {
 
     @Override
     public LockOptions options() {
-        return held.options();
+        return options;
     }
 
     @Override
@@ -109,35 +118,43 @@ final class LockHandle implements RedisLock, KeptKeyTurn.Lock {
 
     @Override
     public @Nullable UndecoratedGrantedLock join(ContextView acquisition) {
-        return joinDuring(turn, acquisition);
+        return join(turn -> true, options, acquisition);
     }
 
-    @Override
-    public @Nullable UndecoratedGrantedLock joinAfterCall(ContextView acquisition) {
-        return joinDuring(null, acquisition);
-    }
-
-    @Override
-    public @Nullable UndecoratedGrantedLock joinDuring(@Nullable KeptKeyTurn shared, ContextView acquisition) {
+    private @Nullable LockHandle join(Predicate<Turn> shared, LockOptions own, ContextView acquisition) {
         ReentrantHolders.Holder joined = holder.addNestedHolder(acquisition);
         if (joined == null) {
             return null;
         }
-        LockHandle handle = new LockHandle(held, joined, first);
-        if (shared != null && shared.tryShare()) {
-            handle.turn = shared;
-        }
+        LockHandle handle = new LockHandle(held, joined, first, own);
+        handle.turns = turns.stream().filter(turn -> shared.test(turn) && turn.tryShare()).toList();
         return handle;
+    }
+
+    @Override
+    public @Nullable KeepableLock joinAsOwner(Predicate<Turn> shared, ContextView owner) {
+        return join(shared, options, owner);
+    }
+
+    @Override
+    public Mono<KeepableLock> joinOnTerms(LockOptions own, ContextView acquisition) {
+        LockHandle handle = join(turn -> true, own, acquisition);
+        if (handle == null) {
+            return Mono.empty();
+        }
+        handle.terms = new CallTerms(held, own, acquisition);
+        first.takeOverLimitsOfLease();
+        if (held.renewForOwner(first, own.expiry())) {
+            return Mono.just(handle);
+        }
+        return handle.extend(own.expiry()).<KeepableLock>flatMap(extended -> extended ? Mono.just(handle)
+                        : Mono.error(createLossError(loss().orElse(LockLoss.EXPIRED))))
+                .doOnError(failure -> handle.abandon(acquisition));
     }
 
     @Override
     public boolean isReleasedByHolder() {
         return !holder.isOpen();
-    }
-
-    @Override
-    public boolean hasOtherHolders() {
-        return holder.hasOpenSiblings();
     }
 
     @Override
@@ -162,7 +179,7 @@ final class LockHandle implements RedisLock, KeptKeyTurn.Lock {
 
     @Override
     public OptionalLong fencingToken() {
-        return held.options().isFenced() ? OptionalLong.of(held.fencingToken()) : OptionalLong.empty();
+        return options.isFenced() ? OptionalLong.of(held.fencingToken()) : OptionalLong.empty();
     }
 
     @Override
@@ -177,15 +194,22 @@ final class LockHandle implements RedisLock, KeptKeyTurn.Lock {
 
     @Override
     public Duration remaining() {
-        return hasLeft() || held.isRevoked() ? Duration.ZERO : held.time().timeUntilExpiryOrMaxHold();
+        Duration ofLease = hasLeft() || held.isRevoked() ? Duration.ZERO : held.time().timeUntilExpiryOrMaxHold();
+        return terms == null ? ofLease : Collections.min(List.of(ofLease, terms.remaining()));
     }
 
     @Override
     public Mono<Boolean> extend(Duration expiry) {
         Duration asked = Expiry.onTheWire("expiry", expiry);
-        return held.signals().publishOnScheduler(lockKey(), keepReachable(new SubscribedFirst<>(context -> hasLeft()
-                || held.isRevoked() ? SubscribedFirst.Step.of(false)
-                : held.extend(asked, held.options().commandTimeout(), false, context))));
+        return held.signals().publishOnScheduler(lockKey(), keepReachable(new SubscribedFirst<>(context -> {
+            if (hasLeft() || held.isRevoked()) {
+                return SubscribedFirst.Step.of(false);
+            }
+            if (terms != null) {
+                terms.onExtended(asked);
+            }
+            return held.extend(asked, options.commandTimeout(), false, context);
+        })));
     }
 
     @Override
@@ -198,16 +222,47 @@ final class LockHandle implements RedisLock, KeptKeyTurn.Lock {
     }
 
     private SubscribedFirst.Step<Outcome> releaseStep(ContextView context) {
-        boolean last = holder.endAndCheckIfLast(held.lease().isHeld() && !held.isRevoked());
-        KeptKeyTurn ended = turn == null ? null : TURN.getAndSet(this, null);
-        if (ended != null) {
-            ended.leave();
+        if (holder.isBare() && isAcquired() && AcquisitionInOwners.isKeptByTransactions(options, context)) {
+            // The acquisition may not have seen the transaction in which the handle is used.
+            LeaseOwner transaction = AcquisitionInOwners.transactions().findAroundRelease(context);
+            if (transaction != null) {
+                transaction.adopt(this, null, false);
+            }
         }
-        if (!last) {
+        return releaseHolder(context);
+    }
+
+    private SubscribedFirst.Step<Outcome> releaseHolder(ContextView context) {
+        if (!turns.isEmpty()) {
+            leaveTurns(context);
+        }
+        if (!holder.endAndCheckIfLast(held.lease().isHeld() && !held.isRevoked())) {
             return SubscribedFirst.Step.of(hasLeft() ? Outcome.DELETED : Outcome.UNANSWERED);
         }
         // The end of inner work says nothing about how the outer work has ended.
         return held.release(first == this ? context : Context.of(context).delete(WorkEnd.class));
+    }
+
+    private void takeOverLimitsOfLease() {
+        synchronized (holder) {
+            if (first == this && terms == null && !turns.isEmpty()) {
+                terms = CallTerms.ofFirstCall(held);
+            }
+        }
+    }
+
+    private void leaveTurns(ContextView context) {
+        takeOverLimitsOfLease();
+        List<Turn> ended;
+        synchronized (holder) {
+            ended = turns;
+            turns = List.of();
+        }
+        if (first == this && terms != null && !held.renewForOwner(this, options.expiry())) {
+            held.extend(options.expiry(), options.commandTimeout(), true, context).start().run();
+        }
+        Duration hold = terms == null ? Duration.ZERO : terms.end();
+        ended.forEach(turn -> turn.leave(hold, held.signals().time()));
     }
 
     @Override

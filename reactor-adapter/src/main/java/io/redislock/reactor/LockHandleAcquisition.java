@@ -2,19 +2,19 @@ package io.redislock.reactor;
 
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
-import io.redislock.reactor.internal.composed.AcquisitionInTransaction;
 import io.redislock.reactor.internal.composed.ReentrantJoinAndDeadlockCheck;
-import io.redislock.reactor.internal.composed.TransactionFinder;
-import io.redislock.reactor.internal.composed.TransactionLocks;
-import io.redislock.reactor.internal.composed.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
+import io.redislock.reactor.internal.kept.AcquisitionInOwners;
+import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.thread.CallingThread;
+import io.redislock.reactor.internal.usingwhen.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.waiting.Waiter;
 import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.CallerLookup;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import io.redislock.reactor.internal.work.RequestWork;
@@ -22,6 +22,7 @@ import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
+import reactor.core.CoreSubscriber;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 import reactor.util.context.ContextView;
@@ -40,70 +41,66 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
 
     @Override
     public Mono<RedisLock> run() {
-        return Mono.deferContextual(context -> {
-            CallContext call = CallContext.of(context);
-            boolean nested = call.isInsideRunningWork();
-            WorkScope acquiringScope = call.acquiringScope();
-            if (acquiringScope != null) {
-                acquiringScope.setClockAndShutdownCheck(engine, nested);
+        return new Mono<>() {
+            @Override
+            public void subscribe(CoreSubscriber<? super RedisLock> subscriber) {
+                Mono.defer(() -> start(subscriber.currentContext(), subscriber)).subscribe(subscriber);
             }
-            CallContext.MultiKeyCallbacks multiKeyPart = call.multiKeyCallbacks();
-            if (multiKeyPart != null) {
-                multiKeyPart.attachEngine(engine);
-                waiter.setWaitingCallback(multiKeyPart::onWaitStarted);
-            }
-            UsingWhenLocksToRelease locksToRelease = UsingWhenLocksToRelease.findEnclosing(context);
-            if (locksToRelease != null) {
-                AtomicBoolean isFirstBusy = new AtomicBoolean(true);
-                waiter.setWaitingCallback(() ->
-                        onKeyBusy(locksToRelease, multiKeyPart, isFirstBusy.getAndSet(false)));
-            }
-            WorkScope enclosing = call.enclosingRunningScope();
-            if (enclosing == null) {
-                return acquireOrJoinTransaction(call, context);
-            }
-            RedisLock joined = new ReentrantJoinAndDeadlockCheck(leaseServices, waiter.key(), options)
-                    .joinEnclosingLease(enclosing, context);
-            Mono<RedisLock> lock = joined == null ? acquireOrJoinTransaction(call, context)
-                    : onFreshStackIfDeep(emitUnlessClosing(joined, nested, context), enclosing, context);
-            return nested ? lock : coordinateLeaderJob(lock, enclosing, multiKeyPart, context);
-        });
+        };
     }
 
-    private void onKeyBusy(UsingWhenLocksToRelease locksToRelease,
-            CallContext.@Nullable MultiKeyCallbacks multiKeyPart, boolean isFirstBusy) {
-        locksToRelease.checkForSelfDeadlock(leaseServices, waiter.key(), isFirstBusy, engine.time().nanoTime());
-        if (multiKeyPart != null) {
-            multiKeyPart.onWaitStarted();
-        }
-    }
-
-    private Mono<RedisLock> acquireOrJoinTransaction(CallContext call, ContextView context) {
-        CallContext.MultiKeyCallbacks multiKeyPart = call.multiKeyCallbacks();
-        TransactionFinder.Enclosing transactions = TransactionLocks.findAround(context, waiter.key(), options);
-        if (transactions == null) {
-            return borrowOrAcquire(multiKeyPart, context);
-        }
+    private Mono<RedisLock> start(ContextView context, Object subscriber) {
+        CallContext call = CallContext.of(context);
         boolean nested = call.isInsideRunningWork();
-        return new AcquisitionInTransaction(leaseServices, waiter.key(), options, engine.time(), context,
-                Mono.defer(() -> borrowOrAcquire(multiKeyPart, context)).map(LockHandle.class::cast),
-                multiKeyPart == null ? () -> { } : multiKeyPart::onWaitStarted)
-                .acquire(transactions).flatMap(lock -> emitUnlessClosing((LockHandle) lock, nested, context));
-    }
-
-    private Mono<RedisLock> borrowOrAcquire(CallContext.@Nullable MultiKeyCallbacks multiKeyPart, ContextView context) {
-        RequestWork request = RequestWork.of(context);
-        if (request == null || !request.responseLocks().keeps(leaseServices, waiter.key())) {
-            return acquire(multiKeyPart != null);
+        WorkScope acquiringScope = call.acquiringScope();
+        if (acquiringScope != null) {
+            acquiringScope.setClockAndShutdownCheck(engine, nested);
         }
-        return new ReentrantJoinAndDeadlockCheck(leaseServices, waiter.key(), options)
-                .borrowFromResponse(request.responseLocks(), engine.time(),
-                        multiKeyPart == null ? () -> { } : multiKeyPart::onWaitStarted, context)
-                .flatMap(lent -> emitUnlessClosing(lent, true, context))
-                .switchIfEmpty(Mono.defer(() -> acquire(multiKeyPart != null)));
+        CallContext.MultiKeyCallbacks multiKeyPart = call.multiKeyCallbacks();
+        if (multiKeyPart != null) {
+            multiKeyPart.attachEngine(engine);
+            waiter.addWaitingCallback(multiKeyPart::onWaitStarted);
+        }
+        UsingWhenLocksToRelease locksToRelease = UsingWhenLocksToRelease.findEnclosing(context);
+        if (locksToRelease != null) {
+            AtomicBoolean isFirstBusy = new AtomicBoolean(true);
+            waiter.addWaitingCallback(() -> locksToRelease.checkForSelfDeadlock(leaseServices, waiter.key(),
+                    isFirstBusy.getAndSet(false), engine.time().nanoTime()));
+        }
+        AcquisitionInOwners.transactions().beforeAcquisition(context, options);
+        WorkScope enclosing = call.enclosingRunningScope();
+        if (enclosing == null) {
+            return acquireOrJoinOwner(multiKeyPart, context, subscriber);
+        }
+        RedisLock joined = new ReentrantJoinAndDeadlockCheck(leaseServices, waiter.key(), options)
+                .joinEnclosingLease(enclosing, context);
+        Mono<RedisLock> lock = joined == null ? acquireOrJoinOwner(multiKeyPart, context, subscriber)
+                : onFreshStackIfDeep(emitUnlessClosing(joined, nested, context), enclosing, context);
+        return nested ? lock : coordinateLeaderJob(lock, enclosing, multiKeyPart, context);
     }
 
-    private Mono<RedisLock> acquire(boolean oneOfSeveral) {
+    /** The drain admits a call that joins an owner's lease, because that owner is running work. */
+    private Mono<RedisLock> acquireOrJoinOwner(CallContext.@Nullable MultiKeyCallbacks multiKeyPart,
+            ContextView context, Object subscriber) {
+        LeaseOwner response = LeaseOwner.responseOf(context);
+        if (response != null && !response.isEmpty()
+                && !CallerLookup.isJob(CallerLookup.findLast(context, subscriber))) {
+            waiter.addWaitingCallback(response::giveUpTentativeLeases); // Waiting with them could deadlock.
+        }
+        Mono<LockHandle> ownLease = acquire(multiKeyPart != null);
+        AcquisitionInOwners inOwners =
+                AcquisitionInOwners.find(leaseServices, waiter.key(), options, context, subscriber);
+        if (inOwners == null) {
+            return Mono.from(ownLease);
+        }
+        waiter.disposeOnCancel(inOwners);
+        return inOwners.acquire(new AcquisitionInOwners.Engine(engine.time(), ownLease,
+                        waiter.reportBusy().map(LockHandle::new),
+                        multiKeyPart == null ? () -> { } : multiKeyPart::onWaitStarted))
+                .flatMap(lock -> emitUnlessClosing((LockHandle) lock, true, context));
+    }
+
+    private Mono<LockHandle> acquire(boolean oneOfSeveral) {
         return table.acquire(waiter).map(lease -> {
             LockHandle handle = new LockHandle(lease);
             lease.renewWhileReachable(handle, oneOfSeveral);
@@ -185,8 +182,8 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
         if (owner == null) {
             request.markBegun();
         } else {
-            lock.disposeAfterRelease(request.track(lock.key(), lock.options().expiry(), engine.time(),
-                    owner == ReactorUsingWhen.MONO && !options.isStopOnCancel(), null));
+            lock.disposeAfterRelease(
+                    request.track(lock.key(), options.expiry(), engine.time(), options, owner.hasSingleResult(), null));
         }
     }
 

@@ -14,6 +14,7 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.LockScript;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.holding.DefaultDrainTimeoutLimit;
+import io.redislock.reactor.internal.holding.Drain;
 import io.redislock.reactor.internal.inspection.DefaultInstanceName;
 import io.redislock.reactor.internal.lettuce.ApplicationRedisClientSource;
 import io.redislock.reactor.internal.lettuce.EvictionPolicyCheck;
@@ -63,7 +64,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedis
     private @Nullable Integer maxPending;
     private @Nullable String instanceName;
     private @Nullable Duration drainTimeout;
-    private Duration defaultDrainTimeout = LocksSettings.DEFAULT_DRAIN_TIMEOUT;
+    private Duration defaultDrainTimeout = Drain.DEFAULT_TIMEOUT;
     private Duration closeTimeout = LocksSettings.DEFAULT_CLOSE_TIMEOUT;
     private Duration fencingRetention = LocksSettings.DEFAULT_FENCING_RETENTION;
     private @Nullable Scheduler scheduler;

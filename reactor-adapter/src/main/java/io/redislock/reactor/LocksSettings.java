@@ -12,12 +12,13 @@ import reactor.util.Loggers;
 /**
  * The builder's settings, except those for connecting to Redis.
  *
- * @param drainsBareHandles whether the drain also waits for handles whose use the library cannot see
+ * @param drainTimeoutChosen whether the application has set it. The drain then also waits for handles whose use the
+ *     library cannot see, and as long for streams as for other work.
  * @param maxPending how many calls may wait for a lock or for Redis at a time, or {@code null} to derive that limit
  *     from the heap
  */
 record LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> listeners,
-        @Nullable Scheduler scheduler, Duration fencingRetention, Duration drainTimeout, boolean drainsBareHandles,
+        @Nullable Scheduler scheduler, Duration fencingRetention, Duration drainTimeout, boolean drainTimeoutChosen,
         Duration closeTimeout, @Nullable Integer maxPending, String instanceName) {
 
     /**
@@ -26,8 +27,6 @@ record LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> 
      * gives the clock time to catch up.
      */
     static final Duration DEFAULT_FENCING_RETENTION = Duration.ofHours(24);
-    /** With the close timeout, it fits into the 30 seconds that Kubernetes allows by default. */
-    static final Duration DEFAULT_DRAIN_TIMEOUT = Duration.ofSeconds(20);
     static final Duration DEFAULT_CLOSE_TIMEOUT = Duration.ofSeconds(5);
 
     LocksSettings {

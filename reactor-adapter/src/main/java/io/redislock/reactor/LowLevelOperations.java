@@ -6,8 +6,8 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.TakeReply;
-import io.redislock.reactor.internal.composed.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.holding.CallbackThreadChooser;
+import io.redislock.reactor.internal.holding.DrainHold;
 import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.holding.OwnedKey;
 import io.redislock.reactor.internal.holding.ReplicaWait;
@@ -22,6 +22,7 @@ import io.redislock.reactor.internal.store.OutageReporter.CallKind;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.TimeSource;
+import io.redislock.reactor.internal.usingwhen.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.ExpectedLockDeletionMarker;
@@ -52,18 +53,18 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
         private final LockKey key;
         private final String value;
         private final Duration expiry;
-        private final SingleCommandCall<Answer<TakeReply>> call;
+        private volatile @Nullable SingleCommandCall<Answer<TakeReply>> call;
+        private volatile boolean cancelled;
 
         Taking(LockKey key, String value, Duration expiry) {
             this.key = key;
             this.value = value;
             this.expiry = expiry;
-            this.call = new SingleCommandCall<>(defaults, left -> ifOpen(key, store.take(key, value, expiry, left)));
         }
 
         @Override
         public Mono<Boolean> run() {
-            return Mono.deferContextual(context -> reported(CallKind.WRITE, key, sent(context))
+            return Mono.deferContextual(context -> reported(CallKind.WRITE, key, sentAfterHoldBack(context, null))
                     .doOnNext(answer -> leases.excludeValueFromReplay(key, value))
                     .map(answer -> taken(key, answer))
                     .onErrorMap(StoreFailure.class, failure -> {
@@ -77,13 +78,36 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
                     }));
         }
 
+        /** @param patience how much longer further hold-backs may last; {@code null} before the first */
+        private Mono<Answer<TakeReply>> sentAfterHoldBack(ContextView context, @Nullable Supplier<Duration> patience) {
+            long startNanos = clock.nanoTime();
+            return sent(context).onErrorResume(StoreFailure.class, failure -> {
+                Duration left = store.holdBackLeft(key, failure, () -> clock.nanoTime() - startNanos);
+                if (left == null || patience != null && left.compareTo(patience.get()) > 0) {
+                    return Mono.error(failure);
+                }
+                Supplier<Duration> next = patience != null ? patience
+                        : clock.startCountdown(left.plus(defaults.commandTimeout()));
+                return Mono.delay(left, clock.timerScheduler())
+                        .flatMap(due -> cancelled ? Mono.error(failure) : sentAfterHoldBack(context, next))
+                        .map(answer -> new Answer<>(answer.reply(), answer.resent() || failure.outcomeUnknown(),
+                                answer.origin()))
+                        .onErrorMap(later -> failure.outcomeUnknown()
+                                && later instanceof StoreFailure known && !known.outcomeUnknown(), later -> failure);
+            });
+        }
+
         private Mono<Answer<TakeReply>> sent(ContextView context) {
+            SingleCommandCall<Answer<TakeReply>> attempt =
+                    new SingleCommandCall<>(defaults, left -> ifOpen(key, store.take(key, value, expiry, left)));
+            call = attempt;
             leases.excludeValueFromReplay(key, value);
             CallContext caller = CallContext.of(context);
             boolean nested = caller.isInsideRunningWork();
+            context.<DrainHold>getOrEmpty(DrainHold.class).ifPresent(hold -> hold.begin(closing));
             return closing.mustRejectAcquisition(nested)
                     ? refusal(key, nested ? null : caller.enclosingRunningScope(), context)
-                    : call.admitAndSend(table.admission(), key,
+                    : attempt.admitAndSend(table.admission(), key,
                             CallOrigin.ofAcquisition(nested || caller.hasAdmissionPriority()),
                             needsReplicas(context) ? this::replicated : (command, within) -> command);
         }
@@ -106,7 +130,8 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
 
         @Override
         public void cancelled() {
-            call.withdrawIfQueued();
+            cancelled = true;
+            Optional.ofNullable(call).ifPresent(SingleCommandCall::withdrawIfQueued);
         }
 
         @Override

@@ -3,7 +3,7 @@ package io.redislock.reactor;
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.LockState;
-import io.redislock.reactor.internal.composed.UsingWhenAcquisition;
+import io.redislock.reactor.internal.usingwhen.UsingWhenAcquisition;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.Optional;

@@ -5,6 +5,7 @@ import io.redislock.LockOptions
 import io.redislock.RedisLockException
 import io.redislock.reactor.internal.composed.LeaderElection
 import io.redislock.reactor.internal.work.GuardedWork
+import io.redislock.reactor.internal.work.RequestWork
 import io.redislock.reactor.internal.work.SingleLockGuard
 import io.redislock.reactor.internal.work.WorkEnd
 import io.redislock.reactor.internal.work.WorkProtocol
@@ -56,18 +57,20 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
     val finishOnCancel = options.isFinishOnCancel
     val scope = WorkScope(caller.reactor())
     val lock = checkNotNull(contextWrite(scope::contextForAcquisition).awaitLock()) { "busy is an error here" }
-    val steps = WorkProtocol(scope, SingleLockGuard(lock), caller.reactor())
+    val steps = WorkProtocol(scope, SingleLockGuard(lock), options, caller.reactor())
     val released = Sinks.empty<Unit>()
-    steps.begin { failure -> if (failure == null) released.tryEmitEmpty() else released.tryEmitError(failure) }
+    steps.begin({ !caller.isActive }) { if (it == null) released.tryEmitEmpty() else released.tryEmitError(it) }
     val running = scope.deferRelease { lock.loss().isPresent || (!finishOnCancel && caller[Job]?.isCancelled == true) }
+    var result: T? = null // A cancel or a loss can replace it after the block has returned.
+    val work: suspend CoroutineScope.() -> T = { block(lock).also { if (!stream) result = it } }
     val outcome =
         runCatching {
-            steps.joinRequest(!stream && !options.isStopOnCancel)?.awaitValue()
+            steps.joinRequest(!stream)?.awaitValue()
             withReactorContext(scope.contextForWork(caller.reactor())) {
                 if (finishOnCancel) {
-                    despiteCancel(lock, scope) { whileHeld(steps, scope, scope.enclosingLockLosses()) { block(lock) } }
+                    despiteCancel(lock) { whileHeld(steps, scope, scope.enclosingLockLosses(), work) }
                 } else {
-                    whileHeld(steps, scope, Flux.empty()) { block(lock) }
+                    whileHeld(steps, scope, Flux.empty(), work)
                 }
             }
         }
@@ -84,7 +87,11 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
     if (ofLock != null && ofLock !is LockLostException) { // from another implementation of RedisLock
         ofBlock?.addSuppressed(ofLock)
     }
-    steps.conclude(ofBlock, ofLock)?.let { throw it }
+    steps.conclude(ofBlock, ofLock)?.let { failure ->
+        RequestWork.discard(caller.reactor(), result, false)
+        throw failure
+    }
+    result?.let { RequestWork.onResult(caller.reactor(), it) }
     return outcome.getOrThrow()
 }
 
@@ -114,11 +121,9 @@ private fun CancellationException.abortsFlow(): Boolean =
 /** Shields the block from a cancel. The loss of an enclosing lock would arrive as one, so it is watched directly. */
 private suspend fun <T> despiteCancel(
     lock: RedisLock,
-    scope: WorkScope,
     block: suspend () -> T,
 ): T {
     val caller = currentCoroutineContext()
-    scope.trackAsFinishingWork(caller.reactor()) { !caller.isActive }
     caller.ensureActive() // an earlier cancel may have released the enclosing locks, or ended a transaction
     val outcome = runCatching { withContext(NonCancellable) { block() } }
     if (!caller.isActive) {

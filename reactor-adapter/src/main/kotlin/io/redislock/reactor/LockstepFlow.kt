@@ -1,5 +1,7 @@
 package io.redislock.reactor
 
+import io.redislock.reactor.internal.work.RequestWork
+import kotlinx.coroutines.channels.BufferOverflow
 import kotlinx.coroutines.channels.Channel
 import kotlinx.coroutines.coroutineScope
 import kotlinx.coroutines.currentCoroutineContext
@@ -21,13 +23,15 @@ import kotlinx.coroutines.launch
 internal fun <T> lockstepFlow(producer: suspend (FlowCollector<T>) -> Unit): Flow<T> =
     flow {
         coroutineScope {
-            val elements = Channel<T>(1)
+            val caller = coroutineContext.reactor()
+            val drop = { element: T -> RequestWork.discard(caller, element, true) }
+            val elements = Channel(1, BufferOverflow.SUSPEND, drop)
             val processed = Channel<Unit>(1)
             val producing =
                 launch {
                     try {
                         producer { element ->
-                            elements.trySend(element)
+                            if (elements.trySend(element).isFailure) drop(element)
                             processed.receiveCatching()
                             currentCoroutineContext().ensureActive()
                         }
@@ -45,6 +49,7 @@ internal fun <T> lockstepFlow(producer: suspend (FlowCollector<T>) -> Unit): Flo
                 }
             } finally {
                 producing.cancel(null)
+                elements.cancel(null)
                 processed.close(null)
             }
         }

@@ -48,6 +48,8 @@ class ArchitectureTest {
     /** A package that may use {@code time} may also use {@code thread} and {@code tracing}. */
     @ParameterizedTest
     @CsvSource({
+        "kept,               composed work time",
+        "spare,              time",
         "inspection,         waiting holding work overload store operator time",
         "waiting,            queue holding work overload store operator time",
         "queue,              holding store time",
@@ -94,7 +96,7 @@ class ArchitectureTest {
     void workKnowsOnlyThePublicHandle() {
         noClasses().that().resideInAPackage(INTERNAL + "work")
                 .should().dependOnClassesThat().haveNameMatching(
-                        "io.redislock.reactor.(?!internal.(work|time|thread|tracing)|RedisLock$|LockCallable$).*")
+                        "io.redislock.reactor.(?!internal.(work|spare|time|thread|tracing)|RedisLock$|LockCallable$).*")
                 .check(MAIN);
     }
 
@@ -108,9 +110,9 @@ class ArchitectureTest {
 
     @Test
     void composedLocksKnowNothingOfTheEngine() {
-        noClasses().that().resideInAPackage(INTERNAL + "composed")
+        noClasses().that().resideInAnyPackage(INTERNAL + "composed", INTERNAL + "usingwhen")
                 .should().dependOnClassesThat().haveNameMatching("io.redislock.reactor."
-                        + "(?!internal.(composed|work|operator|time|thread|tracing|store.Unavailable)"
+                        + "(?!internal.(composed|usingwhen|work|operator|time|thread|tracing|store.Unavailable)"
                         + "|RedisLock$|ReactiveRedisLocks$).*")
                 .check(MAIN);
     }
@@ -187,14 +189,16 @@ class ArchitectureTest {
     @Test
     void reflectionIsOnlyWhereNativeImagesAreToldOfIt() {
         noClasses().that().doNotHaveFullyQualifiedName(INTERNAL + "lettuce.connection.HiddenField")
-                .and().doNotHaveFullyQualifiedName(INTERNAL + "work.SpareThreadPoolRegistry")
+                .and().doNotHaveFullyQualifiedName(INTERNAL + "spare.SpareThreadPoolRegistry")
+                // reads only fields of the application's hooks, and does without those that an image lacks
+                .and().haveNameNotMatching(INTERNAL + "work.SubscriberChain(\\$1)?")
                 .should().dependOnClassesThat(resideInAPackage("java.lang.reflect"))
                 .orShould().callMethod(Class.class, "forName", String.class)
                 .check(MAIN);
         noClasses().that().resideOutsideOfPackage("io.redislock.testsupport")
                 .and().doNotHaveFullyQualifiedName("io.redislock.internal.protocol.LockScript")
                 // passes a loader on, loads nothing
-                .and().doNotHaveFullyQualifiedName(INTERNAL + "work.SpareThreadPool")
+                .and().doNotHaveFullyQualifiedName(INTERNAL + "spare.SpareThreadPool")
                 .should().callMethod(Class.class, "getResourceAsStream", String.class)
                 .orShould().callMethod(Class.class, "getResource", String.class)
                 .orShould().dependOnClassesThat().areAssignableTo(ClassLoader.class)

@@ -33,8 +33,6 @@ class DeploymentTest {
     private static final List<String> JOBS = List.of("archive", "invoices");
     private static final String PAYMENT_LOCK = "shop:order:1";
     private static final String CACHE_ENTRY = "products::1";
-    /** That of the jobs, as {@link Guide} shortens it. A key that was not released has far longer to live. */
-    private static final Duration MINIMUM_HOLD = Duration.ofSeconds(1);
 
     private final Deque<AutoCloseable> opened = new ArrayDeque<>();
 
@@ -138,8 +136,7 @@ class DeploymentTest {
         });
 
         assertThat(locks.exists(PAYMENT_LOCK)).as("The payment's lock").isOne();
-        JOBS.forEach(job -> assertThat(locks.pttl("shop:" + job)).as("The lease of '%s'", job)
-                .isGreaterThan(MINIMUM_HOLD.toMillis()));
+        JOBS.forEach(job -> assertThat(locks.exists("shop:" + job)).as("The lock of '%s'", job).isOne());
     }
 
     private void workHasFinished() {
@@ -152,7 +149,6 @@ class DeploymentTest {
 
     private void locksWereReleased() {
         assertThat(locks.exists(PAYMENT_LOCK)).as("The payment's lock").isZero();
-        JOBS.forEach(job -> assertThat(locks.pttl("shop:" + job)).as("The lease of '%s'", job)
-                .isLessThanOrEqualTo(MINIMUM_HOLD.toMillis()));
+        JOBS.forEach(job -> assertThat(locks.exists("shop:" + job)).as("The lock of '%s'", job).isZero());
     }
 }

@@ -13,13 +13,13 @@ import java.util.regex.Pattern;
 /** The recipes as docs/guide.md prints them, but for the address of Redis and, if asked, the periods of the jobs. */
 final class Guide {
 
-    /** Each text of the page, and what replaces it. */
+    /** Each text of the page, and what replaces it. A run may now outlast its period, so it skips later ticks. */
     private static final Map<String, String> SHORTER_PERIODS = Map.of(
             "0 0 3 * * *", "*/2 * * * * *",
             "0 0 4 * * *", "*/2 * * * * *",
-            "atLeast = \"12h\"", "atLeast = \"1s\"",
+            "@Locked(\"'invoices'\")", "@Locked(value = \"'invoices'\", skipIfBusy = true)",
+            "@Locked(\"'archive'\")", "@Locked(value = \"'archive'\", skipIfBusy = true)",
             "atLeast = \"5m\"", "atLeast = \"2s\"",
-            "holdAtLeast(Duration.ofHours(12))", "holdAtLeast(Duration.ofSeconds(1))",
             "holdAfter = \"5m\"", "holdAfter = \"1s\"");
 
     private static final Pattern TYPE =

@@ -4,7 +4,7 @@ import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.LockState;
 import io.redislock.reactor.RedisLock;
-import io.redislock.reactor.internal.composed.UsingWhenLocksToRelease;
+import io.redislock.reactor.internal.usingwhen.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.work.ExpectedLockDeletionMarker;
 import io.redislock.reactor.internal.work.WorkContext;
 import java.time.Duration;

@@ -1,5 +1,8 @@
 package io.redislock.reactor.work;
 
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
 import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.LockOptions;
@@ -12,11 +15,9 @@ import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.test.StepVerifier;
-
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 class DrainTest {
 
@@ -57,6 +58,35 @@ class DrainTest {
         assertThat(result).isCompletedWithValue("done");
         assertThat(closed).isCompleted();
         assertThat(virtual.store.value("a")).isEmpty();
+    }
+
+    @Test
+    void messageOfAnEndlessStreamDeliversItsResultAfterTheStreamsTime() {
+        ReactiveRedisLocks byDefault = virtual.configured(builder -> { });
+        CompletableFuture<Long> acknowledged = new CompletableFuture<>();
+        byDefault.withLockMany("consumer", consumer -> byDefault
+                .withLock("message", message -> Mono.delay(Duration.ofSeconds(8)))
+                .doOnNext(acknowledged::complete).concatWith(Mono.never())).onErrorComplete().subscribe();
+        CompletableFuture<Void> closed = byDefault.close().toFuture();
+
+        virtual.pass(Duration.ofSeconds(9));
+
+        assertThat(acknowledged).isCompleted();
+        assertThat(closed).isCompleted();
+    }
+
+    @Test
+    void streamGoesOnWhileOtherWorkMayAwaitIt() {
+        ReactiveRedisLocks byDefault = virtual.configured(builder -> { });
+        Flux<Long> steps = byDefault.withLockMany("steps", all -> Flux.range(0, 8)
+                .concatMap(step -> byDefault.withLock("step", lock -> Mono.delay(Duration.ofSeconds(1)))));
+        CompletableFuture<Long> paid = Mono.usingWhen(byDefault.acquireOrFail("payment"), lock -> steps.count(),
+                RedisLock::release).toFuture();
+        byDefault.close().subscribe();
+
+        virtual.pass(Duration.ofSeconds(9));
+
+        assertThat(paid).isCompletedWithValue(8L);
     }
 
     @Test

@@ -3,6 +3,7 @@ package io.redislock.reactor.work;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.micrometer.observation.ObservationRegistry;
+import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -10,6 +11,7 @@ import io.redislock.reactor.micrometer.ObservedLocks;
 import io.redislock.reactor.support.LoggedLines;
 import io.redislock.reactor.support.VirtualLocks;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
@@ -17,9 +19,11 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Hooks;
 import reactor.core.publisher.Mono;
+import reactor.util.function.Tuple2;
 import reactor.util.retry.Retry;
 
 /** Reactor's own {@code usingWhen} around {@code acquire}, with no option set. */
@@ -29,12 +33,15 @@ class ReactorUsingWhenTest {
 
     private final VirtualLocks virtual = new VirtualLocks();
     private final ReactiveRedisLocks locks = virtual.configured(builder -> { });
+    /** Keeps dropped handles from the garbage collector, which would end their renewal too. */
+    private final List<RedisLock> dropped = new ArrayList<>();
 
     enum Resource {
         PLAIN(locks -> locks.acquire("key")),
         RETRIED(locks -> locks.acquireOrFail("key").retryWhen(Retry.backoff(3, STEP))),
         TIMED(locks -> Mono.defer(() -> locks.acquire("key")).timeout(STEP)),
         DECORATED(locks -> new ObservedLocks(locks, observations()).acquire("key")),
+        LOADED(locks -> locks.acquire("key").delayElement(Duration.ZERO)),
         DEBUGGED(locks -> {
             Hooks.onOperatorDebug();
             return locks.acquire("key").switchIfEmpty(Mono.error(IllegalStateException::new));
@@ -70,8 +77,8 @@ class ReactorUsingWhenTest {
 
     @Test
     void closingWaitsForTheWork() {
-        CompletableFuture<Boolean> held = Flux.usingWhen(locks.acquire("key"), lock -> steps(lock).take(1),
-                RedisLock::release).single().toFuture();
+        CompletableFuture<Boolean> held = Mono.usingWhen(locks.acquire("key"), lock -> steps(lock).next(),
+                RedisLock::release).toFuture();
         CompletableFuture<Void> closed = locks.close().toFuture();
 
         virtual.pass(STEP);
@@ -91,7 +98,7 @@ class ReactorUsingWhenTest {
 
             assertThat(held).isCompletedWithValue(List.of(true, true, false));
             assertThat(log.naming("key")).singleElement().asString()
-                    .contains("WARN", "EXPIRED", "was not renewed", "noRenewal()", "autoRenew");
+                    .contains("WARN", "EXPIRED", "was not renewed", "noRenewal()", "autoRenew", "cache()");
         }
     }
 
@@ -106,6 +113,83 @@ class ReactorUsingWhenTest {
         assertThat(virtual.store.value("before")).isEmpty();
         assertThat(virtual.store.value("inside")).isEmpty();
         assertThat(virtual.store.value("key")).isPresent();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void handleThatTheResourceDropsExpires(boolean secondKeyIsBusy) {
+        locks.take("busy", "rival", Duration.ofHours(1)).subscribe();
+        Mono<RedisLock> second = secondKeyIsBusy ? locks.acquire("busy") : Mono.empty();
+        Mono<Tuple2<RedisLock, RedisLock>> both = locks.acquire("key").doOnNext(dropped::add).zipWhen(first -> second);
+
+        Mono.usingWhen(both, pair -> Mono.never(), pair -> pair.getT1().release()).subscribe();
+        virtual.pass(Duration.ofSeconds(31));
+
+        assertThat(dropped).hasSize(1);
+        assertThat(virtual.store.value("key")).isEmpty();
+    }
+
+    @Test
+    void closingWaitsBrieflyForAHandleOnItsWay() {
+        Mono.usingWhen(locks.acquire("dropped").filter(lock -> !dropped.add(lock)), lock -> Mono.never(),
+                RedisLock::release).subscribe();
+        CompletableFuture<Boolean> held = Mono.usingWhen(locks.acquire("key").delayElement(Duration.ofMillis(100)),
+                lock -> steps(lock).next(), RedisLock::release).toFuture();
+
+        CompletableFuture<Void> closed = locks.close().toFuture();
+        virtual.pass(STEP.plusSeconds(1));
+
+        assertThat(held).isCompletedWithValue(true);
+        assertThat(closed).isCompleted();
+    }
+
+    @Test
+    void handleThatArrivesLateIsRenewedFromThen() {
+        CompletableFuture<List<Boolean>> held = Flux.usingWhen(locks.acquire("key").delayElement(STEP.multipliedBy(2)),
+                this::steps, RedisLock::release).collectList().toFuture();
+
+        virtual.pass(STEP.multipliedBy(5));
+
+        assertThat(held).isCompletedWithValue(List.of(true, true, true));
+    }
+
+    @Test
+    void extensionsOutlastTheHour() {
+        CompletableFuture<Long> extensions = Flux.usingWhen(locks.acquire("key"),
+                lock -> Flux.interval(Duration.ofMinutes(1)).take(120)
+                        .concatMap(batch -> lock.extend(Duration.ofMinutes(2))),
+                RedisLock::release).filter(extended -> extended).count().toFuture();
+
+        virtual.pass(Duration.ofHours(2));
+
+        assertThat(extensions).isCompletedWithValue(120L);
+    }
+
+    @Test
+    void expiryOutlastsTheHour() {
+        CompletableFuture<Boolean> held = Mono.usingWhen(
+                locks.acquire("key", LockOptions.defaults().expiry(Duration.ofHours(3))),
+                lock -> Mono.delay(Duration.ofMinutes(170)).map(end -> lock.isAcquired()),
+                RedisLock::release).toFuture();
+
+        virtual.pass(Duration.ofHours(3));
+
+        assertThat(held).isCompletedWithValue(true);
+    }
+
+    @Test
+    void renewalEndsAfterAnHourAndTheWarningSaysSo() {
+        try (LoggedLines log = new LoggedLines()) {
+            CompletableFuture<LockLoss> loss =
+                    Mono.usingWhen(locks.acquire("key"), RedisLock::lost, RedisLock::release).toFuture();
+
+            virtual.pass(Duration.ofHours(1));
+            assertThat(loss).isNotDone();
+            virtual.pass(Duration.ofSeconds(30));
+
+            assertThat(loss).isCompletedWithValue(LockLoss.EXPIRED);
+            assertThat(log.naming("key")).singleElement().asString().contains("for an hour", "autoRenew");
+        }
     }
 
     private void assertHeldThroughout(Mono<List<Boolean>> call) {

@@ -59,7 +59,7 @@ class RequestLoopTest {
             }
         });
         loop.start();
-        request = new RequestWork(true, started.join());
+        request = new RequestWork(true, false, started.join());
         Await.until("the loop is idle", () -> loop.getStackTrace()[0].isNativeMethod()
                 && loop.getStackTrace()[0].getClassName().startsWith("sun.nio.ch"));
     }

@@ -26,7 +26,7 @@ class RequestWorkTest {
 
     private final VirtualLocks virtual = new VirtualLocks();
     private final ReactiveRedisLocks locks = virtual.locks;
-    private final RequestWork request = new RequestWork(true, null);
+    private final RequestWork request = new RequestWork(true, false, null);
     private final List<String> begun = new ArrayList<>();
     private final List<String> finished = new ArrayList<>();
     private boolean cancelled;
@@ -143,7 +143,7 @@ class RequestWorkTest {
         Disposable waiting = locks.withLock("seat", lock -> step("insert", 1)).contextWrite(request::addToContext)
                 .subscribe();
 
-        request.onDisconnect(() -> {
+        request.onDisconnect(false, () -> {
             holder.dispose();
             assertThat(locks.holds()).as("the grant overtakes the cancel").hasSize(1);
             waiting.dispose();
@@ -156,7 +156,7 @@ class RequestWorkTest {
     private void leaveDuring(Publisher<?> handler) {
         Disposable running = Flux.from(handler).contextWrite(request::addToContext)
                 .subscribe(null, null, request::onEnd);
-        request.onDisconnect(() -> {
+        request.onDisconnect(false, () -> {
             cancelled = true;
             running.dispose();
         });

@@ -30,6 +30,9 @@ import org.springframework.aot.hint.annotation.Reflective;
  * before the lock is released. A loss also rolls back a JDBC or JPA transaction in the method's coroutine. In a
  * pipeline, run one inside {@code withLockCallable}: if it merely runs on another scheduler, it commits after a loss.
  *
+ * <p>With {@code @Scheduled(cron = ..)} on the same method and no minimum hold, one instance claims each tick and takes
+ * the lock, and the others skip that tick. Any other call of the method is an ordinary locked call.
+ *
  * <p>A call from within the same bean does not pass the proxy, and so takes no lock. That fails the startup, unless
  * {@link #suppressWarnings()} allows it.
  *

@@ -30,7 +30,8 @@ import reactor.core.scheduler.Schedulers;
  * @param closeTimeout How long shutdown waits for cancelled work to end and its locks to be released, after the drain
  * timeout. To let running work finish, set drain-timeout instead.
  * @param drainTimeout How long running work may finish at shutdown before it is cancelled. Unless set, the
- * await-termination period of Spring's tasks, or else 20 seconds, capped by the timeout of a shutdown phase.
+ * await-termination period of Spring's tasks, or else 20 seconds from the start of the shutdown (5 for a stream),
+ * capped by the timeout of a shutdown phase.
  * @param maxPending How many calls may wait for a lock or for Redis. Unless set, it follows the room in the heap.
  * @param name Name of locks in metrics: the value of their tag "lock".
  * @param expiry How long a key lives on the server unless it is extended or released.

@@ -1,17 +1,21 @@
 package io.redislock.spring.boot;
 
+import io.redislock.spring.boot.internal.web.HiddenFields;
 import io.redislock.spring.boot.internal.web.RequestWorkHandler;
+import io.redislock.spring.boot.internal.web.InnermostFilter;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Conditional;
+import org.springframework.context.annotation.ImportRuntimeHints;
 import org.springframework.core.annotation.Order;
 import org.springframework.http.codec.ServerCodecConfigurer;
 import org.springframework.http.server.reactive.HttpHandlerDecoratorFactory;
 import org.springframework.web.reactive.DispatcherHandler;
 import org.springframework.web.server.WebExceptionHandler;
+import org.springframework.web.server.WebFilter;
 
 /**
  * Lets locked work finish when its client disconnects. Also answers the errors of locks that a WebFlux application does
@@ -23,11 +27,17 @@ import org.springframework.web.server.WebExceptionHandler;
 })
 @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.REACTIVE)
 @ConditionalOnClass(DispatcherHandler.class)
+@ImportRuntimeHints(HiddenFields.class)
 public class RedisLockWebFluxAutoConfiguration {
 
     @Bean
     HttpHandlerDecoratorFactory redisLockRequestWork() {
         return RequestWorkHandler::new;
+    }
+
+    @Bean
+    WebFilter redisLockInnermostFilter() {
+        return new InnermostFilter();
     }
 
     /** Has the order of Spring Boot's handler, and comes before it because it is defined before. */

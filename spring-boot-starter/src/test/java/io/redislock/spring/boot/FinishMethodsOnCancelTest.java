@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.spring.boot.support.FlushedLog;
 import io.redislock.test.InMemoryLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisServer;
@@ -15,18 +14,12 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.Function;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.extension.ExtendWith;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
 import org.reactivestreams.Publisher;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
-import org.springframework.boot.test.system.CapturedOutput;
-import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.ApplicationContext;
 import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.core.ReactiveTypeDescriptor;
-import org.springframework.transaction.reactive.TransactionContextManager;
 import reactor.adapter.JdkFlowAdapter;
 import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
@@ -74,20 +67,6 @@ class FinishMethodsOnCancelTest {
             assertStops(context, work -> JdkFlowAdapter.flowPublisherToFlux(methods(context).jdkPublisher(key, work)));
             assertFinishes(context, work -> methods(context).finishingFlux(key, work));
         });
-    }
-
-    @ParameterizedTest
-    @ValueSource(booleans = {false, true})
-    @ExtendWith(OutputCaptureExtension.class)
-    void warningInsideATransactionNamesStaleReads(boolean finishing, CapturedOutput log) {
-        onRedis.withPropertyValues("redislock.finish-methods-on-cancel=" + finishing).run(context ->
-                TransactionContextManager.currentContext()
-                        .doOnNext(transaction -> transaction.setActualTransactionActive(true))
-                        .then(methods(context).mono(key, Mono.empty()))
-                        .contextWrite(TransactionContextManager.createTransactionContext()).block(PATIENCE));
-
-        assertThat(FlushedLog.read(log)).containsOnlyOnce("is acquired inside the transaction").contains("stale data")
-                .doesNotContain("outlives the rollback");
     }
 
     @Test

@@ -61,7 +61,6 @@ final class OncePerTick {
     }
 
     /** Emits whether the job was run for this tick, here. Fails with the job's error, or the lock's but for "busy". */
-    // snippet: once-per-tick
     Mono<Outcome> run(long tick) {
         return locks.withLock("cleanup", SKIP_IF_BUSY, lock -> lastTick()
                         .flatMap(last -> last >= tick
@@ -69,7 +68,6 @@ final class OncePerTick {
                                 : job.apply(tick).then(markDone(tick)).thenReturn(Outcome.RUN)))
                 .onErrorReturn(busy(), Outcome.BUSY);
     }
-    // end
 
     /**
      * Emits the outcome of each tick, without end; a failure is logged, and the next tick comes all the same. Ticks

@@ -22,7 +22,7 @@ import reactor.util.context.Context;
  * Presents several locks, its parts, as one lock that is held while all parts are held. The key, owner value and
  * fencing token are those of the first part.
  */
-final class CompositeLock implements RedisLock, WorkContext {
+public final class CompositeLock implements RedisLock, WorkContext {
 
     private static final List<LockState> STATES_WORST_FIRST = List.of(LockState.LOST, LockState.RELEASED,
             LockState.SUSPECT);
@@ -32,7 +32,7 @@ final class CompositeLock implements RedisLock, WorkContext {
     /** Remembered so that {@link #key} and {@link #loss} describe the same part, even if another is lost later. */
     private final AtomicReference<@Nullable RedisLock> firstLostPart = new AtomicReference<>();
 
-    CompositeLock(List<String> keys, List<RedisLock> parts) {
+    public CompositeLock(List<String> keys, List<RedisLock> parts) {
         this.keys = keys;
         this.parts = parts;
     }
@@ -41,7 +41,7 @@ final class CompositeLock implements RedisLock, WorkContext {
      * Emits whether the command emitted true for every part. Every command runs to its end, even after a cancellation
      * or an error. The first error is signalled once all commands have ended.
      */
-    static Mono<Boolean> runOnAllParts(List<RedisLock> parts, Function<RedisLock, Mono<Boolean>> command) {
+    public static Mono<Boolean> runOnAllParts(List<RedisLock> parts, Function<RedisLock, Mono<Boolean>> command) {
         List<Mono<Boolean>> commands = parts.stream().map(command).toList();
         // Go from the last part to the first, without waiting for replies. The order matters for a release: a competing
         // caller acquires from first to last, so it waits for the first key. If that key were released first, the

@@ -9,15 +9,10 @@ import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.thread.AsyncLogger;
-import io.redislock.reactor.internal.time.TimeSource;
-import io.redislock.reactor.internal.work.ResponseLocks;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import io.redislock.reactor.internal.work.WorkScope;
-import java.time.Duration;
 import java.util.List;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
-import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
 /**
@@ -33,7 +28,6 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
 
     /** A cancel, a result and a blocking call pass through all levels on one stack. */
     private static final int MAX_DEPTH = 100;
-    private static final int MAX_POLL_MILLIS = 10;
 
     private static final String NO_UPGRADE_REASON =
             "holds its read lock, which cannot be upgraded: the writer would wait for"
@@ -82,54 +76,8 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
         return null;
     }
 
-    /**
-     * Emits a handle on the lease that the call's HTTP request keeps for its response. Is empty if the call has to
-     * acquire the key itself, which reports the key as busy if the call's turn has not come in time. Do not cancel the
-     * result. It polls, because a turn can also end with a transaction, or with a call nested in the borrower.
-     *
-     * @param onBusy called if the call has to wait for its turn
-     */
-    public Mono<RedisLock> borrowFromResponse(ResponseLocks response, TimeSource time, Runnable onBusy,
-            ContextView context) {
-        Supplier<Duration> wait = time.startCountdown(WaitBudget.totalWait(options));
-        return Mono.fromSupplier(() -> response.lendOrGiveUp(issuer, key, this::refusalOfResponse, context))
-                .repeatWhenEmpty(rounds -> rounds
-                        .takeWhile(round -> response.keeps(issuer, key) && wait.get().compareTo(Duration.ZERO) > 0)
-                        .concatMap(round -> {
-                            if (round == 0) {
-                                onBusy.run();
-                            }
-                            return time.delayThenLeaveTimerThread(
-                                    Duration.ofMillis(Math.min(round + 1, MAX_POLL_MILLIS)));
-                        }))
-                .map(lent -> (RedisLock) lent.handle());
-    }
-
-    private @Nullable RuntimeException refusalOfResponse(UndecoratedGrantedLock kept) {
-        String obstacle = findReasonNotToJoin(kept, "handler's");
-        return obstacle == null ? null : new IllegalStateException("The lock " + WireText.shown(key.name())
-                + " cannot be acquired: until it has been written, the response of this request " + obstacle);
-    }
-
-    /** Like {@link #joinEnclosingLease}, for the lease that a transaction keeps. */
-    @Nullable UndecoratedGrantedLock joinLeaseOfTransaction(UndecoratedGrantedLock kept, ContextView context) {
-        LockLostException loss = kept.errorIfLost();
-        if (loss != null) {
-            throw loss;
-        }
-        LockOptions held = kept.options();
-        String obstacle = options.holdAtLeast().compareTo(held.holdAtLeast()) > 0
-                || options.holdAfter().compareTo(held.holdAfter()) > 0
-                ? "holds it with a shorter minimum hold. Give the earlier call the same hold"
-                : findReasonNotToJoin(kept, "earlier");
-        if (obstacle != null) {
-            throw new IllegalStateException("The lock " + WireText.shown(key.name())
-                    + " cannot be acquired: until it has ended, the enclosing transaction " + obstacle);
-        }
-        return kept.join(context);
-    }
-
-    private @Nullable String findReasonNotToJoin(UndecoratedGrantedLock grant, String which) {
+    /** Returns the end of a sentence about the lease's holder, or {@code null} if the lease can serve this call. */
+    public @Nullable String findReasonNotToJoin(UndecoratedGrantedLock grant, String which) {
         LockOptions heldOptions = grant.options();
         if (grant.issuer() != issuer) {
             return "holds it through another ReactiveRedisLocks. Use one instance for both calls";

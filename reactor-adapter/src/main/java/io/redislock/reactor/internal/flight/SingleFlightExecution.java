@@ -7,6 +7,7 @@ import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.composed.WaitBudget;
+import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.operator.Subscriptions;
 import io.redislock.reactor.internal.work.BlockingWorkThreadMarker;
 import io.redislock.reactor.internal.work.CallContext;
@@ -113,7 +114,8 @@ final class SingleFlightExecution<T> {
                 subscriptions.add(Subscriptions.untilDisposed(
                         lockRunner.withLock(options, this::loadUnderLock).singleOptional(),
                         value -> finishAllCallers(caller -> Mono.justOrEmpty(value)), onError,
-                        RequestWork.removeFrom(context)));
+                        // A flight belongs to no single request, and finishes whether or not its callers leave.
+                        context.delete(RequestWork.class).delete(LeaseOwner.class)));
             }
         } catch (Throwable fatal) {
             // Reactor throws fatal errors instead of signalling them. The flight would never end, and later callers

@@ -2,12 +2,12 @@ package io.redislock.reactor.internal.flight;
 
 import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.LockKey;
-import io.redislock.reactor.internal.composed.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.holding.CallbackThreadChooser;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.overload.AdmissionControl;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.TimeSource;
+import io.redislock.reactor.internal.usingwhen.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.util.Map;

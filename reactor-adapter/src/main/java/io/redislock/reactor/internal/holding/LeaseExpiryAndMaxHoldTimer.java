@@ -1,11 +1,13 @@
 package io.redislock.reactor.internal.holding;
 
 import io.redislock.LockLoss;
+import io.redislock.LockOptions;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.Deadlines;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -26,6 +28,9 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
     private final HolderNoteWriter notes;
     /** How long the key was reserved, or {@code null} while it still is. */
     private volatile @Nullable Duration reservedFor = Duration.ZERO;
+    private volatile @Nullable Supplier<Duration> holdOfEndedCalls;
+    private volatile Duration holdAfter;
+    private volatile boolean unlimited;
     private volatile boolean used;
     private volatile boolean stopped;
     private volatile boolean holderNoteDue;
@@ -34,6 +39,7 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
         this.held = held;
         this.deadlines = deadlines;
         this.notes = notes;
+        this.holdAfter = held.options().holdAfter();
     }
 
     synchronized void scheduleNextCheck() {
@@ -67,7 +73,7 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
     /** Returns zero if the lease is not held. If {@code maxHold} has been reached, marks the lease as lost. */
     public Duration timeUntilExpiryOrMaxHold() {
         Duration remaining = held.lease().remaining();
-        Duration maxHold = held.options().maxHold().orElse(null);
+        Duration maxHold = unlimited ? null : held.options().maxHold().orElse(null);
         Duration holdLeft = maxHold == null ? null : maxHold.minus(countedHoldTime());
         if (holdLeft == null || remaining.compareTo(holdLeft) < 0) {
             return remaining;
@@ -95,7 +101,30 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
 
     private Duration remainingMinimumHold() {
         Duration rest = held.options().holdAtLeast().minus(countedHoldTime());
-        return rest.compareTo(held.options().holdAfter()) > 0 ? rest : held.options().holdAfter();
+        Duration own = rest.compareTo(holdAfter) > 0 ? rest : holdAfter;
+        Supplier<Duration> ofEnded = holdOfEndedCalls;
+        return ofEnded == null ? own : Collections.max(List.of(own, ofEnded.get()));
+    }
+
+    /**
+     * Makes the key of a kept lease stay for the minimum hold of a call that has ended, and returns the rest of that
+     * hold. A writer's {@code holdAfter} begins again at the release, because its writes take effect only then.
+     */
+    synchronized Duration onCallEnded(LockOptions call, Duration heldFor) {
+        Duration hold = Collections.max(List.of(call.holdAtLeast().minus(heldFor), call.holdAfter()));
+        Supplier<Duration> earlier = holdOfEndedCalls;
+        if (earlier == null || hold.compareTo(earlier.get()) > 0) {
+            holdOfEndedCalls = held.clock().startCountdown(hold);
+        }
+        holdAfter = held.options().isReadLock() ? Duration.ZERO
+                : Collections.max(List.of(holdAfter, call.holdAfter()));
+        return hold;
+    }
+
+    /** Returns the time that has counted toward it, or {@code null} if the lease is unused. */
+    @Nullable Duration liftMaximumHold() {
+        unlimited = used;
+        return used ? countedHoldTime() : null;
     }
 
     private Duration countedHoldTime() {

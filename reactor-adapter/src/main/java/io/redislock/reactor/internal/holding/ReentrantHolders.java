@@ -2,10 +2,13 @@ package io.redislock.reactor.internal.holding;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockLoss;
+import io.redislock.LockOptions;
+import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.ActivityAwaitedAfterCancel;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import io.redislock.reactor.internal.work.WorkScope;
+import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
@@ -40,6 +43,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
      * {@code acquire} may still be open, and can become {@code LEFT_LAST} too.
      */
     private enum HolderExitStatus { OPEN, LEFT_WHILE_HELD, LEFT_AFTER_LOSS, LEFT_LAST }
+
+    private static final Duration HANDLE_IN_TRANSIT = Duration.ofSeconds(1);
 
     private final ShutdownPhaseTracker shutdown;
     private final Holder firstHolder = new Holder();
@@ -117,6 +122,34 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         return firstHolder.isAwaitedByDrain() || hasOpenHolderMatching(Holder::isAwaitedByDrain);
     }
 
+    /** A handle on its way to Reactor's {@code usingWhen} becomes bare unless it arrives soon. */
+    public void stopAwaitingDroppedHandles(TimeSource time) {
+        for (Holder holder : openHolders()) {
+            if (holder.mayBeDropped()) {
+                time.schedule(() -> {
+                    if (holder.mayBeDropped()) {
+                        holder.usingWhen = null;
+                        updateDrainBlocker();
+                    }
+                }, HANDLE_IN_TRANSIT);
+            }
+        }
+    }
+
+    /** Whether the drain waits for a holder that is neither a stream that may be endless, nor a call inside one. */
+    public boolean isAwaitedOutsideStreams(LockOptions options) {
+        return hasOpenHolderMatching(holder -> holder.isAwaitedByDrain() && !holder.isUsingWhenOfStream(options)
+                && Optional.ofNullable(holder.work).filter(WorkScope::isInStream).isEmpty());
+    }
+
+    public void stopAwaitingStreams(LockOptions options) {
+        for (Holder holder : openHolders()) {
+            WorkScope scope = holder.work;
+            holder.overdue = scope != null ? scope.markOverdueIfStream() : holder.isUsingWhenOfStream(options);
+        }
+        updateDrainBlocker();
+    }
+
     void stopDelayingShutdown() {
         markDone();
         updateDrainBlocker();
@@ -161,8 +194,10 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         private volatile HolderExitStatus state = HolderExitStatus.OPEN;
         /** A plain {@code acquire} has no work. */
         private volatile @Nullable WorkScope work;
-        private volatile boolean bare;
+        private volatile @Nullable ReactorUsingWhen usingWhen;
         private volatile boolean revoked;
+        /** Whether it is a stream that has used up its part of the {@link Drain}. */
+        private volatile boolean overdue;
         /**
          * Whether a leader's work made this call. It need not be volatile, because it is set before the lock is
          * emitted.
@@ -216,7 +251,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
                 joinedHolders.remove(this);
             }
             if (leaseHeld) {
-                return hasOpenSiblings() ? HolderExitStatus.LEFT_WHILE_HELD : HolderExitStatus.LEFT_LAST;
+                return hasOpenHolderMatching(other -> other != this) ? HolderExitStatus.LEFT_WHILE_HELD
+                        : HolderExitStatus.LEFT_LAST;
             }
             // After a loss, the application might never release a handle from acquire(). So leave the release only to a
             // holder with running work, which ends by itself.
@@ -225,8 +261,8 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
                     : HolderExitStatus.LEFT_LAST;
         }
 
-        public boolean hasOpenSiblings() {
-            return hasOpenHolderMatching(other -> other != this);
+        public boolean isBare() {
+            return work == null && usingWhen == null;
         }
 
         public void markAsNestedInLeaderWork() {
@@ -234,12 +270,13 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         }
 
         /**
-         * Makes the drain wait for {@code release} if a leader's work made this call. The wait ends at
-         * {@code drainTimeout} at the latest. A {@code withLock} emits its result only after the release, so the
-         * finished result would be lost if closing cancelled the leader's work meanwhile.
+         * Makes the drain wait for {@code release} if a leader's work or an overdue stream made this call, up to
+         * {@code drainTimeout}. A {@code withLock} emits its result only after the release, so the
+         * finished result would be lost if closing cancelled that work meanwhile.
          */
         public <T> Mono<T> delayDrainIfLeaderJob(Mono<T> release) {
-            return !leaderJob ? release : Mono.defer(() -> {
+            boolean mayBeInStream = work != null && isAwaitedByDrain() && shutdown.mustRejectAcquisition(false);
+            return !leaderJob && !mayBeInStream ? release : Mono.defer(() -> {
                 ShutdownPhaseTracker.PendingOperation result = shutdown.delayDrain();
                 return release.doFinally(end -> result.markDone());
             });
@@ -251,11 +288,21 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
 
         private void recordWork(ContextView acquisition) {
             work = CallContext.of(acquisition).acquiringScope();
-            bare = work == null && ReactorUsingWhen.of(acquisition) == null;
+            usingWhen = ReactorUsingWhen.of(acquisition);
         }
 
         private boolean isAwaitedByDrain() {
-            return bare ? shutdown.drainsBareHandles() : !isLeaderTerm();
+            return isBare() ? shutdown.drainsBareHandles() : !isLeaderTerm() && !overdue;
+        }
+
+        private boolean isUsingWhenOfStream(LockOptions options) {
+            ReactorUsingWhen owner = usingWhen;
+            return owner != null && !owner.hasSingleResult() && !options.isFinishOnCancel();
+        }
+
+        private boolean mayBeDropped() {
+            ReactorUsingWhen owner = usingWhen;
+            return owner != null && !owner.hasResource();
         }
 
         private boolean hasRunningWork() {

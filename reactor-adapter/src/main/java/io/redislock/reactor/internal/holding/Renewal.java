@@ -6,8 +6,12 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.Deadline;
+import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import java.lang.ref.WeakReference;
 import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Renews a lease from its acquisition until it ends. Each renewal is planned when the last one was answered,
@@ -28,11 +32,25 @@ final class Renewal extends Deadline {
 
     private final HeldLease held;
     private final WeakReference<Object> handle;
+    private volatile @Nullable ReactorUsingWhen usingWhen;
+    private volatile Duration expiry;
     private volatile boolean stopped;
 
-    Renewal(HeldLease held, Object handle) {
+    /** @param usingWhen present if the lease is renewed only for its sake */
+    Renewal(HeldLease held, Object handle, @Nullable ReactorUsingWhen usingWhen) {
         this.held = held;
         this.handle = new WeakReference<>(handle);
+        this.usingWhen = usingWhen;
+        this.expiry = held.options().expiry();
+    }
+
+    void renewForOwner(Duration wanted) {
+        usingWhen = null;
+        expiry = Collections.max(List.of(expiry, wanted));
+    }
+
+    boolean isStopped() {
+        return stopped;
     }
 
     /** The lease was only renewed while it was reserved. One last extension gives the work its whole expiry. */
@@ -52,7 +70,7 @@ final class Renewal extends Deadline {
 
     /** Not kept, because it would add to each held lock. */
     private RenewalSchedule schedule() {
-        return new RenewalSchedule(held.options().expiry(), held.clock().random());
+        return new RenewalSchedule(expiry, held.clock().random());
     }
 
     /**
@@ -94,8 +112,13 @@ final class Renewal extends Deadline {
             held.releaseNow(held.context());
             return;
         }
+        ReactorUsingWhen owner = usingWhen;
+        if (owner != null && !owner.mustRenew(held.options(), held.heldDuration())) {
+            plan(schedule().untilRetry());
+            return;
+        }
         Duration timeout = schedule().timeout(held.options().commandTimeout());
-        new SubscribedFirst<>(with -> held.extend(held.options().expiry(), timeout, true, held.context()))
+        new SubscribedFirst<>(with -> held.extend(expiry, timeout, true, held.context()))
                 .subscribe(ours -> {
                     if (ours) {
                         planNext();

@@ -88,7 +88,7 @@ final class SharedKeyCommandBatcher {
      */
     Mono<Answer<AcquireReply>> acquire(LockKey key, List<OwnerToken> tokens, Duration expiry,
             @Nullable Fencing fencing, Duration timeout) {
-        if (fencing == null && isBatched(key) && Objects.requireNonNull(store.batches()).canBatchAcquisitions(key)) {
+        if (fencing == null && isBatched(key)) {
             return addToBatch(key, new SharedKeyBatch(List.of(), tokens, expiry), timeout, true,
                     () -> acquireUnbatched(key, tokens, expiry, null, timeout));
         }
@@ -171,9 +171,11 @@ final class SharedKeyCommandBatcher {
             return !isAcquisition() && request.changes().get(0).operation() == ReleaseOrExtensionKind.PROLONG;
         }
 
-        void sendUnbatched() {
+        /** @param resent whether a batch with this command may have run */
+        void sendUnbatched(boolean resent) {
             subscription.update(Subscriptions.untilDisposed(Mono.defer(unbatched).contextWrite(context),
-                    answer -> runInOwnTrace(() -> outcome.tryEmitValue(answer)),
+                    answer -> runInOwnTrace(() -> outcome.tryEmitValue(
+                            resent ? new Answer<>(answer.reply(), true, answer.origin()) : answer)),
                     failure -> runInOwnTrace(() -> outcome.tryEmitError(failure)), Context.empty()));
         }
 
@@ -264,7 +266,7 @@ final class SharedKeyCommandBatcher {
             }
             commands.removeIf(command -> command.subscription.isDisposed());
             if (commands.size() == 1) {
-                commands.get(0).sendUnbatched();
+                commands.get(0).sendUnbatched(false);
             } else if (!commands.isEmpty()) {
                 sendAsOneScript(commands.get(commands.size() - 1));
             }
@@ -280,7 +282,19 @@ final class SharedKeyCommandBatcher {
                     .contextWrite(last.context)
                     .subscribe(answer ->
                             notifyEachCommand((command, index) -> command.emitOwnPartOfReply(answer, index)),
-                            failure -> notifyEachCommand((command, index) -> command.emitBatchFailure(failure, index)));
+                            this::onFailure);
+        }
+
+        /** A batch may have been rejected only for its attempt, as it is during a hold-back. */
+        private void onFailure(Throwable failure) {
+            notifyEachCommand((command, index) -> {
+                if (acquisition != null && command != acquisition && !command.subscription.isDisposed()
+                        && failure instanceof StoreFailure rejection && !rejection.isTimeout()) {
+                    command.sendUnbatched(rejection.outcomeUnknown());
+                } else {
+                    command.emitBatchFailure(failure, index);
+                }
+            });
         }
 
         /** Renewals come first: the subscriber of a release may block, and the batch's timeout is over by now. */

@@ -56,12 +56,22 @@ public final class LocalHolds {
                 .max(Comparator.comparing(HeldLease::heldDuration)).map(HeldLease::key).ifPresent(consumer));
     }
 
-    public void logStartOfDrain(Duration timeout) {
+    public void onStartOfDrain(Duration timeout) {
         List<HeldLease> awaited = heldLeases().filter(held -> held.holders().isAwaitedByDrain()).toList();
+        awaited.forEach(held -> held.holders().stopAwaitingDroppedHandles(held.signals().time()));
         awaited.stream().max(Comparator.comparing(HeldLease::heldDuration)).ifPresent(oldest ->
                 LOG.info("Closing waits up to {} ms for the work under the lock {}{}", timeout.toMillis(),
                         WireText.shown(oldest.key()),
                         awaited.size() == 1 ? "" : " and " + (awaited.size() - 1) + " more"));
+    }
+
+    /** Does nothing and returns false while the drain waits for other work, which may in turn wait for a stream. */
+    public boolean tryStopAwaitingStreams() {
+        if (heldLeases().anyMatch(held -> held.holders().isAwaitedOutsideStreams(held.options()))) {
+            return false;
+        }
+        heldLeases().forEach(held -> held.holders().stopAwaitingStreams(held.options()));
+        return true;
     }
 
     /** Returns whether any lease on the key was revoked. One that was revoked earlier and is still held counts too. */

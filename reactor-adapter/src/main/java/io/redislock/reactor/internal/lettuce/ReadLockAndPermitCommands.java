@@ -72,11 +72,6 @@ record ReadLockAndPermitCommands(Connections connections, PubSubNotifyingCommand
                 SharedKeyBatch.Reply::isBusy);
     }
 
-    @Override
-    public boolean canBatchAcquisitions(LockKey key) {
-        return !connections.to(key.onTheWire()).mayHoldBack();
-    }
-
     private static String[] scriptArguments(String operation, LockKey key, String owner, Duration expiry) {
         return new String[] {operation, key.sharing().redisValuePrefix(), Long.toString(expiry.toMillis()), owner};
     }

@@ -9,6 +9,7 @@ import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
 import reactor.core.Exceptions;
+import reactor.core.Scannable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
 import reactor.core.scheduler.Scheduler;
@@ -116,7 +117,7 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
         actual.onSubscribe(new Run<>(this, actual));
     }
 
-    private static final class Run<T> implements Subscription, CoreSubscriber<T> {
+    private static final class Run<T> implements Subscription, CoreSubscriber<T>, Scannable {
 
         private static final int CREATED = 0;
         private static final int RUNNING = 1;
@@ -203,6 +204,12 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
         @Override
         public Context currentContext() {
             return actual.currentContext();
+        }
+
+        @Override
+        @SuppressWarnings("rawtypes")
+        public @Nullable Object scanUnsafe(Attr key) {
+            return key == Attr.ACTUAL ? actual : null;
         }
 
         private void deliver(T result) {

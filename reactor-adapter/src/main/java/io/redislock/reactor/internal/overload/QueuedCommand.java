@@ -88,8 +88,7 @@ public abstract class QueuedCommand extends Deadline {
     protected final void releaseSlotAfterFailure(Throwable failure) {
         // Redis still has to process a command that timed out after it was sent, so it stays in flight. The exception
         // is a stranded command, whose delay comes from a blocked event loop and not from the server.
-        if (failure instanceof StoreFailure store && store.isTimeout() && store.outcomeUnknown()
-                && !store.isStranded()) {
+        if (failure instanceof StoreFailure store && store.isUnanswered() && !store.isStranded()) {
             // over() completes when the late reply arrives or the client gives up on it. If it has already completed,
             // it times no reply, so no latency is recorded. That happens, for example, under Redlock when most servers
             // are disconnected and never received the command.

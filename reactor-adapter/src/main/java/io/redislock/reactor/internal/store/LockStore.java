@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
@@ -82,6 +83,18 @@ public interface LockStore {
      */
     default long nanosSinceHoldBack(LockKey key) {
         return Long.MAX_VALUE;
+    }
+
+    /**
+     * How long to wait before repeating an acquisition that a hold-back may have rejected, or {@code null} if its
+     * failure is final.
+     *
+     * @param ageNanos the acquisition's age, which is read last so that a hold-back that ends meanwhile still counts
+     */
+    default @Nullable Duration holdBackLeft(LockKey key, Throwable failure, LongSupplier ageNanos) {
+        long sinceNanos = nanosSinceHoldBack(key);
+        return failure instanceof StoreFailure store && !store.isUnanswered() && sinceNanos < ageNanos.getAsLong()
+                ? Duration.ofNanos(Math.max(1, -sinceNanos)) : null;
     }
 
     /** Where processes queue for this key at present; {@code null} when they cannot. */

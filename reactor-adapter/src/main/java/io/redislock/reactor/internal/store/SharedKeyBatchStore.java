@@ -13,12 +13,4 @@ public interface SharedKeyBatchStore {
 
     /** A batch has releases, extensions and at most one acquisition, whose limit on holders comes from the key. */
     Mono<Answer<SharedKeyBatch.Reply>> runBatch(LockKey key, SharedKeyBatch batch, Duration timeout);
-
-    /**
-     * Returns false just after a Sentinel failover, when acquisitions are held back until other processes have left the
-     * old primary. An acquisition would then delay the releases and renewals in its batch.
-     */
-    default boolean canBatchAcquisitions(LockKey key) {
-        return true;
-    }
 }

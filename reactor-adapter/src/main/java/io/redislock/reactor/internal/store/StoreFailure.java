@@ -85,6 +85,11 @@ public final class StoreFailure extends RuntimeException {
         return timeout;
     }
 
+    /** Whether the command was written, and the time was up before its reply. */
+    public boolean isUnanswered() {
+        return timeout && outcomeUnknown;
+    }
+
     /** Whether the delay is not the server's, so that further commands need not wait for this one to be over. */
     public boolean isStranded() {
         return stranded;

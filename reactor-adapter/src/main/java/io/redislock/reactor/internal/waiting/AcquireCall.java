@@ -23,7 +23,10 @@ import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import reactor.core.CoreSubscriber;
+import reactor.core.Disposable;
 import reactor.core.publisher.BaseSubscriber;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Operators;
 import reactor.util.context.Context;
 
 /**
@@ -49,6 +52,7 @@ abstract class AcquireCall {
     private boolean leaderCandidate;
     private AdmissionControl.@Nullable PendingCallCategory admissionSlot;
     private @Nullable Runnable waitingCallback;
+    private volatile @Nullable Disposable onCancel;
     private volatile boolean cancelled;
     volatile @Nullable GrantAwaitingReplicas grantAwaitingReplicas;
     private long attempts;
@@ -69,12 +73,38 @@ abstract class AcquireCall {
     }
 
     /**
-     * Sets a task, such as a check for deadlocks, to run when this call begins to wait. Set it before subscribing. The
+     * Adds a task, such as a check for deadlocks, to run when this call begins to wait. Add it before subscribing. The
      * task also runs when the call gives up on a busy key, because retrying the call in a loop can deadlock just as
      * waiting can.
      */
-    public void setWaitingCallback(Runnable task) {
-        waitingCallback = task;
+    public void addWaitingCallback(Runnable task) {
+        Runnable later = waitingCallback;
+        waitingCallback = later == null ? task : () -> {
+            task.run();
+            later.run();
+        };
+    }
+
+    /** A cancelled call signals nothing, so this is how others learn of its end. */
+    public void disposeOnCancel(Disposable disposable) {
+        onCancel = disposable;
+        if (cancelled) {
+            disposable.dispose();
+        }
+    }
+
+    /** Ends the call as busy, in place of {@link LockTable#acquire}. */
+    public Mono<HeldLease> reportBusy() {
+        return new Mono<>() {
+            @Override
+            public void subscribe(CoreSubscriber<? super HeldLease> actual) {
+                actual.onSubscribe(Operators.emptySubscription());
+                subscriber = actual;
+                countAttempt();
+                recordBusyAttemptForListeners(false);
+                signalNotAcquired(null, null, false);
+            }
+        };
     }
 
     /** Signals an error and returns false if the call is refused, or Redis is known to be unreachable. */
@@ -94,6 +124,10 @@ abstract class AcquireCall {
 
     void cancel() {
         cancelled = true;
+        Disposable dependent = onCancel;
+        if (dependent != null) {
+            dependent.dispose();
+        }
         GrantAwaitingReplicas withheld = grantAwaitingReplicas;
         if (withheld != null) {
             withheld.cancelAndRelease();

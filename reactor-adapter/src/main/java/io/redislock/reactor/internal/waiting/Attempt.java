@@ -83,8 +83,10 @@ final class Attempt extends QueuedCommand implements CoreSubscriber<Answer<Acqui
         return Math.max(0, (command == null ? now : command.atNanos) - madeNanos - serverSilenceNanosWhileQueued());
     }
 
-    long nanosSinceHoldBack() {
-        return entry.environment.store().nanosSinceHoldBack(waiter.key());
+    /** See {@link LockStore#holdBackLeft}. */
+    @Nullable Duration holdBackLeft(Throwable failure) {
+        return entry.environment.store().holdBackLeft(waiter.key(), failure,
+                () -> entry.environment.nowNanos() - madeNanos);
     }
 
     /** The acquired lock, as a lease of the given waiter. */

@@ -89,6 +89,13 @@ final class AttemptTracker {
         repeatAtNanos = atNanos;
     }
 
+    /** Gives a waiter back the time that it loses to a hold-back. Any other repetition follows at the next tick. */
+    void allowForHoldBack(Waiter waiter, long now) {
+        if (state == State.MUST_REPEAT && repeatAtNanos > now + 1) {
+            waiter.allowForHoldBack(now, repeatAtNanos, silentSinceNanos);
+        }
+    }
+
     /** Handles an error other than a timeout. */
     void onAttemptFailed(long now, long againAtNanos) {
         // An error counts as a reply, so the silence starts again. The next check for timeouts may now come too early,
@@ -101,14 +108,10 @@ final class AttemptTracker {
 
     /**
      * The command timeouts should detect a slow Redis, not a busy process. So their start is postponed by any time that
-     * the attempt spent queued in this process while Redis was replying promptly. They also begin anew when a
-     * hold-back ends.
+     * the attempt spent queued in this process while Redis was replying promptly.
      */
     private long timeoutStartNanos(long now) {
-        if (attempt == null) {
-            return silentSinceNanos;
-        }
-        return now - Math.min(now - silentSinceNanos - attempt.localDelayNanos(now), attempt.nanosSinceHoldBack());
+        return attempt == null ? silentSinceNanos : silentSinceNanos + attempt.localDelayNanos(now);
     }
 
     void includeInNextTimeoutCheck(Waiter waiter, long now) {

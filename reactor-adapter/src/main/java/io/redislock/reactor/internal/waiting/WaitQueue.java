@@ -76,7 +76,7 @@ final class WaitQueue {
     }
 
     void await(Waiter waiter) {
-        move(waiter, Waiter.State.AWAITING, waiter.startNanos + waiter.timeoutNanos());
+        move(waiter, Waiter.State.AWAITING, waiter.timedFromNanos() + waiter.timeoutNanos());
     }
 
     /** Uses up a retry. */

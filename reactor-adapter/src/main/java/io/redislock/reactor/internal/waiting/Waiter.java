@@ -5,6 +5,7 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.operator.Backoff;
+import java.time.Duration;
 
 /**
  * An {@link AcquireCall} in the {@link WaitQueue} of its key: what it waits for next, and how many retries and how much
@@ -27,6 +28,8 @@ public final class Waiter extends AcquireCall {
         IDLE
     }
 
+    private static final long NOT_HELD = -1;
+
     /** These three belong to the {@link WaitQueue}. */
     State state = State.OUTSIDE;
     long arrival;
@@ -34,6 +37,8 @@ public final class Waiter extends AcquireCall {
 
     private long endNanos;
     private long retries;
+    /** The end of the last hold-back that did not count against the command timeout. */
+    private long heldUntilNanos = NOT_HELD;
 
     Waiter(LeaseServices leases, WaitEnvironment environment, LockKey key, LockOptions options, boolean emptyWhenBusy) {
         super(leases, environment, key, options, emptyWhenBusy);
@@ -81,12 +86,30 @@ public final class Waiter extends AcquireCall {
         return now < endNanos + timeoutNanos() / 2;
     }
 
+    /**
+     * The wait grows by the first hold-back only. The command timeout starts after the first of each silence, so a
+     * server that keeps changing cannot keep a call waiting.
+     */
+    void allowForHoldBack(long now, long untilNanos, long silentSinceNanos) {
+        if (heldUntilNanos == NOT_HELD) {
+            endNanos = Nanos.addCapped(endNanos, Duration.ofNanos(untilNanos - now));
+        }
+        if (heldUntilNanos < silentSinceNanos) {
+            heldUntilNanos = untilNanos;
+        }
+    }
+
+    /** The earliest moment from which the command timeout counts. */
+    long timedFromNanos() {
+        return Math.max(startNanos, heldUntilNanos);
+    }
+
     long timeoutNanos() {
         return options.commandTimeout().toNanos();
     }
 
     /** When the command timeout ends, if Redis has owed an answer since the given moment. */
     long timesOutNanos(long silentSinceNanos) {
-        return Math.min(endNanos, Math.max(silentSinceNanos, startNanos)) + timeoutNanos();
+        return Math.min(endNanos, Math.max(silentSinceNanos, timedFromNanos())) + timeoutNanos();
     }
 }

@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.work;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.reactor.LockCallable;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.spare.SpareThreadPoolRegistry;
 import java.util.Objects;
 import java.util.concurrent.RejectedExecutionException;
 import org.jspecify.annotations.Nullable;

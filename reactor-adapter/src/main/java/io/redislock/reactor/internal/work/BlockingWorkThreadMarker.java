@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.work;
 
+import io.redislock.reactor.internal.spare.SpareThreadPoolRegistry;
 import java.util.concurrent.Callable;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;

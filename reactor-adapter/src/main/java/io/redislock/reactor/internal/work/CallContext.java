@@ -59,7 +59,8 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
 
     private static final CallContext EMPTY = new CallContext(null, null, false, null, false, false);
 
-    private enum SingleResult { KEY }
+    /** What the starter knows about the next call. Its work does not inherit that. */
+    private enum NextCall { HAS_SINGLE_RESULT, SKIPS_IF_BUSY }
 
     /** Lets the acquisition of one key report to its multi-key call, or abort it. Each key has its own instance. */
     public interface MultiKeyCallbacks {
@@ -101,12 +102,12 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
 
     /**
      * Whether the call comes from running work, and so is admitted during the drain. A leader's term does not count,
-     * because it normally never ends, and the drain does not wait for it. Call this on the caller's thread, because a
-     * blocking function is recognized by a thread-local.
+     * because it normally never ends, and the drain does not wait for it. Nor does a stream whose part of the drain is
+     * over. Call this on the caller's thread, because a blocking function is recognized by a thread-local.
      */
     public boolean isInsideRunningWork() {
         WorkScope scope = enclosingRunningScope();
-        while (scope != null && scope.isLeaderTerm()) {
+        while (scope != null && !scope.isAwaitedByDrain()) {
             scope = WorkScope.innermostRunningScope(scope.outer());
         }
         return scope != null || awaitedByRunningWork || BlockingWorkThreadMarker.scopeOfCurrentThread() != null;
@@ -131,11 +132,20 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
 
     /** Says that the work of the next {@code withLockMany} emits one value at most, and so is no stream. */
     public static Context withSingleResult(Context caller) {
-        return caller.put(SingleResult.KEY, true);
+        return caller.put(NextCall.HAS_SINGLE_RESULT, true);
     }
 
     static boolean hasSingleResult(ContextView caller) {
-        return caller.hasKey(SingleResult.KEY);
+        return caller.hasKey(NextCall.HAS_SINGLE_RESULT);
+    }
+
+    /** Says that the next call completes empty if its key is busy. */
+    public static Context withSkipIfBusy(Context caller) {
+        return caller.put(NextCall.SKIPS_IF_BUSY, true);
+    }
+
+    static boolean skipsIfBusy(ContextView caller) {
+        return caller.hasKey(NextCall.SKIPS_IF_BUSY);
     }
 
     public static Context withUsingWhenOwnership(Context acquiring) {
@@ -182,7 +192,8 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
     static Context withWorkScope(Context caller, WorkScope scope) {
         Context unowned = withoutUsingWhenOwnership(caller);
         CallContext call = of(unowned);
-        Context work = unowned.put(WorkScope.class, scope).delete(SingleResult.KEY);
+        Context work =
+                unowned.put(WorkScope.class, scope).delete(NextCall.HAS_SINGLE_RESULT).delete(NextCall.SKIPS_IF_BUSY);
         // The work must not inherit awaitedByRunningWork, or a background task that outlives it could still acquire
         // locks during the drain. The work's own calls are admitted anyway.
         return call.awaitedByRunningWork

@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.work;
 
 import io.redislock.reactor.internal.thread.Caller;
+import java.util.Objects;
 import reactor.core.Scannable;
 import reactor.util.context.ContextView;
 
@@ -15,7 +16,6 @@ public final class CallerLookup {
 
     /** A narrower operator cannot fill the queue by itself, but many of them in one job can. */
     private static final int MANY_ITEMS = 16;
-    private static final int MAX_STEPS = 500;
 
     private CallerLookup() {
     }
@@ -30,24 +30,25 @@ public final class CallerLookup {
         return find(ofWork == null ? subscriber : ofWork);
     }
 
+    /** The last subscriber is not asked for its items, because a {@code cache()} would count them one by one. */
     public static Caller find(Object subscriber) {
-        Object last = subscriber;
-        try {
-            for (int step = 0; step < MAX_STEPS && last instanceof Scannable link; step++) {
-                Object next = link.scanUnsafe(Scannable.Attr.ACTUAL);
-                // The last subscriber is not asked for its items, because a cache() would count them one by one.
-                if (next == null || hasManyItems(link)) {
-                    break;
-                }
-                last = next;
-            }
-        } catch (Throwable ofForeignSubscriber) {
-            // The chain ends here. The signal must be delivered all the same.
-        }
-        return new Caller(last);
+        return new Caller(SubscriberChain.DOWNSTREAM.walkUntil(subscriber, CallerLookup::hasManyItems));
     }
 
-    private static boolean hasManyItems(Scannable operator) {
-        return operator.scanUnsafe(Scannable.Attr.BUFFERED) instanceof Integer items && items > MANY_ITEMS;
+    /** Returns the subscriber that a call's result ends up at. For a coroutine or a thread, that is its scope. */
+    public static Object findLast(ContextView context, Object subscriber) {
+        WorkScope scope = CallContext.of(context).acquiringScope();
+        Object start = scope == null ? subscriber : Objects.requireNonNullElse(scope.subscriber(), scope);
+        return SubscriberChain.DOWNSTREAM.walkUntil(start, RequestListener.class::isInstance);
+    }
+
+    /** Whether the application has started the call with {@code subscribe()}, and so does not wait for it. */
+    public static boolean isJob(Object lastSubscriber) {
+        return lastSubscriber.getClass().getName().startsWith("reactor.core.publisher.Lambda");
+    }
+
+    private static boolean hasManyItems(Object subscriber) {
+        return subscriber instanceof Scannable operator
+                && operator.scanUnsafe(Scannable.Attr.BUFFERED) instanceof Integer items && items > MANY_ITEMS;
     }
 }

@@ -76,13 +76,10 @@ public final class CallingThreadWork<T extends @Nullable Object> {
     private T acquireCallAndRelease(Function<Executor, Mono<RedisLock>> acquisition, LockOptions options) {
         SingleLockGuard lock =
                 new SingleLockGuard(AwaitedLock.acquire(acquisition, scope.contextForAcquisition(context)));
-        WorkProtocol steps = new WorkProtocol(scope, lock, context);
-        steps.begin(this::stopWaiting);
+        WorkProtocol steps = new WorkProtocol(scope, lock, options, context);
+        steps.begin(() -> false, this::stopWaiting);
         WorkEnd succeeded = null;
         try {
-            if (options.isFinishOnCancel()) {
-                scope.markFinishOnCancel();
-            }
             callUntilLost(steps, lock);
             succeeded = failure == null ? WorkEnd.ON_ALL_THREADS : null;
         } finally {

@@ -12,7 +12,7 @@ import reactor.core.publisher.Operators;
  * Acquires a lock, runs work under it and releases it, with one {@link WorkSubscriber} for each subscription.
  *
  * @param acquisition must not drop an acquired lock even after a cancel, or the lock would not be released
- * @param options say what a cancel does to the work, as {@link LockProtectingWork#shouldFinishOnCancel} can too
+ * @param options say what a cancel does to the work, as {@link LockProtectingWork#adjustToOwnOptions} can too
  */
 public record GuardedWorkOperator<L, T>(Mono<L> acquisition, Function<L, LockProtectingWork> guardFactory,
         LockOptions options, Function<? super L, ? extends Publisher<? extends T>> work) {

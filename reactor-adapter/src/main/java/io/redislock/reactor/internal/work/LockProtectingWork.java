@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.work;
 
 import io.redislock.LockLoss;
 import io.redislock.LockLostException;
+import io.redislock.LockOptions;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -32,16 +33,11 @@ public interface LockProtectingWork {
     Mono<Boolean> release();
 
     /**
-     * Tells {@code RedisLock.usingWhen}, which has no parameter for options, whether the lock was acquired with
-     * {@code finishOnCancel}. Operators such as {@code withLock} read their own options, so their guards return false.
+     * Lets {@code RedisLock.usingWhen}, which has no parameter for options, treat a cancel as the options of its locks
+     * say.
      */
-    default boolean shouldFinishOnCancel() {
-        return false;
-    }
-
-    /** Tells {@code RedisLock.usingWhen} whether the lock was acquired with {@code stopOnCancel}. */
-    default boolean shouldStopOnCancel() {
-        return false;
+    default LockOptions adjustToOwnOptions(LockOptions ofCall) {
+        return ofCall;
     }
 
     default LockLostException createLossError(LockLoss loss) {

@@ -2,6 +2,8 @@ package io.redislock.reactor.internal.work;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.spare.SpareThreadPool;
+import io.redislock.reactor.internal.spare.SpareThreadPoolRegistry;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.Deadlines;

@@ -1,6 +1,8 @@
 package io.redislock.reactor.internal.work;
 
-import java.util.function.Supplier;
+import io.redislock.LockOptions;
+import java.lang.ref.WeakReference;
+import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import reactor.core.CoreSubscriber;
 import reactor.core.Scannable;
@@ -8,35 +10,35 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
 /**
- * Recognizes an acquisition that is the resource of Reactor's own {@code usingWhen}. Its handle protects work and will
- * be released, so it is renewed and awaited like the lock of {@code withLock}. Renewing bare handles too
- * would keep the key of every handle that an operator has dropped.
+ * The subscription to Reactor's own {@code usingWhen} whose resource an acquisition is. Once it has the handle, that
+ * protects work and will be released, so it is renewed and awaited. Until then it is bare, because an operator in
+ * between may drop it.
  *
  * <p>{@code usingWhen} leaves no trace in the context, so it is found in the chain of subscribers. The subscribers of
  * its work lead past the one that is sought here, so a lock that the work acquires stays bare.
  */
-public enum ReactorUsingWhen {
+public final class ReactorUsingWhen {
 
-    MONO("reactor.core.publisher.MonoUsingWhen$ResourceSubscriber"),
-    FLUX("reactor.core.publisher.FluxUsingWhen$ResourceSubscriber");
+    private static final String OF_MONO = "reactor.core.publisher.MonoUsingWhen$ResourceSubscriber";
+    private static final String OF_FLUX = "reactor.core.publisher.FluxUsingWhen$ResourceSubscriber";
 
-    /** Enough for decorators, retries and hooks. A bare acquisition pays for each step. */
-    private static final int MAX_STEPS = 100;
+    /** It is weak because it leads to the handle, which a lease must not keep reachable. */
+    private final WeakReference<Scannable> resourceSubscriber;
+    private final boolean singleResult;
 
-    private final String subscriberClass;
-
-    ReactorUsingWhen(String subscriberClass) {
-        this.subscriberClass = subscriberClass;
+    private ReactorUsingWhen(Scannable resourceSubscriber) {
+        this.resourceSubscriber = new WeakReference<>(resourceSubscriber);
+        this.singleResult = resourceSubscriber.getClass().getName().equals(OF_MONO);
     }
 
-    /** Subscribes each subscriber directly to one of the two acquisitions, and so drops no lock. */
-    public static <T> Mono<T> choose(Supplier<Mono<T>> asResource, Mono<T> bare) {
+    /** Puts an instance into the acquisition's context if its subscriber leads to a {@code usingWhen}. */
+    public static <T> Mono<T> detect(Mono<T> acquisition) {
         return new Mono<>() {
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
-                ReactorUsingWhen owner = find(actual);
-                (owner == null ? bare
-                        : asResource.get().contextWrite(context -> context.put(ReactorUsingWhen.class, owner)))
+                Object found = SubscriberChain.DOWNSTREAM.walkUntil(actual, ReactorUsingWhen::awaitsResource);
+                (awaitsResource(found) ? acquisition.contextWrite(context ->
+                        context.put(ReactorUsingWhen.class, new ReactorUsingWhen((Scannable) found))) : acquisition)
                         .subscribe(actual);
             }
         };
@@ -47,19 +49,23 @@ public enum ReactorUsingWhen {
         return acquisition.getOrDefault(ReactorUsingWhen.class, null);
     }
 
-    private static @Nullable ReactorUsingWhen find(Object subscriber) {
-        Object next = subscriber;
-        try {
-            for (int step = 0; step < MAX_STEPS && next instanceof Scannable link; step++) {
-                String name = link.getClass().getName();
-                if (name.equals(MONO.subscriberClass) || name.equals(FLUX.subscriberClass)) {
-                    return name.equals(MONO.subscriberClass) ? MONO : FLUX;
-                }
-                next = link.scanUnsafe(Scannable.Attr.ACTUAL);
-            }
-        } catch (RuntimeException ofForeignSubscriber) {
-            // The chain ends here.
-        }
-        return null;
+    public boolean hasSingleResult() {
+        return singleResult;
+    }
+
+    /** Reactor does not tell a resource that is still to come from one that never will, so ask again later. */
+    public boolean hasResource() {
+        Scannable subscriber = resourceSubscriber.get();
+        return subscriber != null && Boolean.TRUE.equals(subscriber.scanUnsafe(Scannable.Attr.TERMINATED));
+    }
+
+    /** The implied maximum hold ends only the renewal, because a loss would not stop the work. */
+    public boolean mustRenew(LockOptions options, Duration heldFor) {
+        return hasResource() && heldFor.compareTo(options.aroundWork().maxHold().orElse(Duration.ZERO)) < 0;
+    }
+
+    private static boolean awaitsResource(Object subscriber) {
+        String name = subscriber.getClass().getName();
+        return name.equals(OF_MONO) || name.equals(OF_FLUX);
     }
 }

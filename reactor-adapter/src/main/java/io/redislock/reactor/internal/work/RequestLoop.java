@@ -22,7 +22,7 @@ import reactor.core.scheduler.Schedulers;
  * <p>The loop serves other connections too, so it is <i>spared</i> all further results of a request:
  * <ul>
  * <li>whose calls overlap, as in a batch. A single result could make it the thread that drains a {@code flatMap}; or
- * <li>whose work has ended on a thread that may block, because the steps after it may block too.
+ * <li>that has called a lock, or ended its work, on a thread that may block. The steps after it may block too.
  * </ul>
  */
 public final class RequestLoop {
@@ -36,6 +36,7 @@ public final class RequestLoop {
     private final AtomicBoolean resultIsDue = new AtomicBoolean();
     private final AtomicReference<@Nullable Delivery> waiting = new AtomicReference<>();
     private volatile boolean spared;
+    private volatile boolean callerMayBlock;
 
     /** This must be called on the given event loop. */
     public RequestLoop(Executor loop, BooleanSupplier isOnAnyEventLoop) {
@@ -49,19 +50,38 @@ public final class RequestLoop {
         }
     }
 
+    /** A caller on {@code parallel()} counts as one that may block, because {@code join()} is harmless only there. */
+    void onLockCall() {
+        if (!isOnEventLoopOrInItsPlace()) {
+            spared = true;
+            if (!Schedulers.isInNonBlockingThread()) {
+                callerMayBlock = true;
+            }
+        }
+    }
+
     void onWorkEnded() {
-        if (!isOnAnyEventLoop.getAsBoolean() && !OffloadedTask.isRunning() && !Schedulers.isInNonBlockingThread()) {
+        if (!isOnEventLoopOrInItsPlace() && !Schedulers.isInNonBlockingThread()) {
             spared = true;
         }
+    }
+
+    private boolean isOnEventLoopOrInItsPlace() {
+        return isOnAnyEventLoop.getAsBoolean() || OffloadedTask.isRunning();
     }
 
     /**
      * Returns false, and runs nothing, if the loop should not get the result.
      *
-     * @param late gets the result if the loop fails to start it. It may be called on a timer thread.
+     * @param late gets the result if the caller may block, or the loop fails to start it.
+     *     It may be called on a timer thread.
      */
     public boolean tryDeliver(Runnable result, Deadlines deadlines, Executor late) {
         resultIsDue.set(false);
+        if (callerMayBlock) {
+            late.execute(result); // The connection to Redis has an event loop too.
+            return true;
+        }
         // An idle loop waits for its sockets in native code, which counts as runnable.
         if (spared || thread == Thread.currentThread() || thread.getState() != Thread.State.RUNNABLE) {
             return false;

@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.work;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.LockOptions;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
@@ -16,6 +17,7 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Operators;
 import reactor.core.publisher.Sinks;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
@@ -27,9 +29,9 @@ import reactor.util.context.ContextView;
  * charge and the receipt, and release the lock for the client's retry. Shielding the work alone is not enough, because
  * the cancel would then hit whatever follows it, such as a second lock or an enclosing transaction's last statement.
  *
- * <p><b>The design.</b> Work is <i>awaited</i> if it has a single result and no {@code stopOnCancel}. If such work is
- * running when the client leaves, the cancel is withheld, and the whole request goes on. The cancel follows after one
- * expiry, or when the response is about to be written. It follows sooner if no awaited work is running, and:
+ * <p><b>The design.</b> {@link #isAwaited} says which work is <i>awaited</i>. If such work is running when the client
+ * leaves, the cancel is withheld, and the whole request goes on. The cancel follows after one expiry, or when the
+ * response is about to be written. It follows sooner if no awaited work is running, and:
  * <ul>
  * <li>work that is not awaited is running, because it may never end; or
  * <li>a call is being held back. A request that locks one item after another would run until the limit, and be cut
@@ -47,8 +49,11 @@ public final class RequestWork {
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
 
     private final boolean awaitsWork;
+    private final boolean reading;
     private final @Nullable RequestLoop loop;
-    private final ResponseLocks responseLocks = new ResponseLocks();
+    private RequestListener listener = RequestListener.NONE;
+    private volatile BooleanSupplier inHandler = () -> false;
+    private volatile boolean calledLock;
     private volatile boolean begun;
     private volatile boolean ended;
     @GuardedBy("this")
@@ -59,11 +64,13 @@ public final class RequestWork {
 
     /**
      * @param awaitsWork whether a disconnect waits for the work of this request
+     * @param reading whether it is a GET or a HEAD
      * @param loop {@code null} if the server does not run on Netty
      */
-    public RequestWork(boolean awaitsWork, @Nullable RequestLoop loop) {
+    public RequestWork(boolean awaitsWork, boolean reading, @Nullable RequestLoop loop) {
         this.loop = loop;
         this.awaitsWork = awaitsWork;
+        this.reading = reading;
     }
 
     public static @Nullable RequestWork of(ContextView context) {
@@ -74,13 +81,18 @@ public final class RequestWork {
         return server.put(RequestWork.class, this);
     }
 
-    /** A flight belongs to no single request, and finishes whether or not its callers leave. */
-    public static Context removeFrom(Context caller) {
-        return caller.delete(RequestWork.class);
+    /** Call this before the request is subscribed to. */
+    public void setListener(RequestListener server) {
+        listener = server;
     }
 
-    public ResponseLocks responseLocks() {
-        return responseLocks;
+    /** Sets the check that tells whether a handler has the request now, and not a filter. */
+    public void setHandlerCheck(BooleanSupplier isInHandler) {
+        inHandler = isInHandler;
+    }
+
+    public boolean hasCalledLock() {
+        return calledLock;
     }
 
     /** Whether the request has been given a lock, so that repeating it could repeat what it has done. */
@@ -89,22 +101,25 @@ public final class RequestWork {
     }
 
     /** Whether the server is done with the request, although its work may still be running. */
-    public boolean isAbandoned() {
+    private boolean isAbandoned() {
         return ended || disconnect != null;
     }
 
     // ---- the server's side -----------------------------------------------------------------------------------------
 
-    /** @param cancel cancels the request. It runs now, later on any thread, or never if the request ends first. */
-    public void onDisconnect(Runnable cancel) {
+    /**
+     * @param streaming whether the response is a stream or a WebSocket, which a GET does not wait for
+     * @param cancel cancels the request. It runs now, later on any thread, or never if the request ends first.
+     */
+    public void onDisconnect(boolean streaming, Runnable cancel) {
         Entry longest;
         Disconnect left;
         synchronized (this) {
             if (disconnect != null) {
                 return;
             }
-            longest = running.stream().filter(entry -> entry.awaited).max(Comparator.comparing(entry -> entry.expiry))
-                    .orElse(null);
+            longest = running.stream().filter(entry -> entry.awaited && !(reading && streaming))
+                    .max(Comparator.comparing(entry -> entry.expiry)).orElse(null);
             left = longest == null ? new Disconnect(null, Duration.ZERO) : new Disconnect(cancel, longest.expiry);
             disconnect = left;
         }
@@ -140,8 +155,12 @@ public final class RequestWork {
     /** Holds back a call that comes after the grace period. Call this on the subscribing thread. */
     public static <T> Mono<T> admit(ContextView context, TimeSource time, Mono<T> acquisition) {
         RequestWork request = of(context);
-        Disconnect left = request == null ? null : request.disconnect;
-        if (request == null || left == null) {
+        if (request == null) {
+            return acquisition;
+        }
+        request.onLockCall();
+        Disconnect left = request.disconnect;
+        if (left == null) {
             return acquisition;
         }
         CallContext call = CallContext.of(context);
@@ -153,6 +172,16 @@ public final class RequestWork {
         // because then() could drop the acquired lock when a cancellation races with it.
         return left.settled.asMono().then(time.delayThenLeaveTimerThread(FinishingWork.CANCEL_IN_TRANSIT))
                 .flatMap(tick -> acquisition);
+    }
+
+    private void onLockCall() {
+        if (loop != null) {
+            loop.onLockCall();
+        }
+        if (!calledLock) {
+            calledLock = true;
+            listener.onFirstLockCall();
+        }
     }
 
     private synchronized boolean tryHoldBack(Disconnect left) {
@@ -180,6 +209,27 @@ public final class RequestWork {
         }
     }
 
+    /** Call this before a single result is emitted. */
+    public static void onResult(ContextView caller, Object result) {
+        RequestWork request = of(caller);
+        if (request != null && request.isAbandoned()) {
+            request.listener.onLateResult(result);
+        }
+    }
+
+    /**
+     * Drops what work has emitted, in a request or outside one.
+     *
+     * @param ofStream whether the work may emit more
+     */
+    public static void discard(Context caller, @Nullable Object value, boolean ofStream) {
+        RequestWork request = of(caller);
+        if (value != null) {
+            (request != null && request.isAbandoned() ? request.listener : RequestListener.NONE)
+                    .onDropped(value, ofStream, () -> Operators.onDiscard(value, caller));
+        }
+    }
+
     /** Records a handle whose use the library cannot see. */
     public void markBegun() {
         begun = true;
@@ -193,7 +243,8 @@ public final class RequestWork {
      *
      * @param scope {@code null} for the work of Reactor's {@code usingWhen}, and for a response body
      */
-    public Disposable track(String key, Duration expiry, TimeSource time, boolean awaited, @Nullable WorkScope scope) {
+    public Disposable track(String key, Duration expiry, TimeSource time, LockOptions options, boolean singleResult,
+            @Nullable WorkScope scope) {
         begun = true;
         if (loop != null && (scope == null || scope.outer() == null)) {
             loop.onOutermostLockGranted();
@@ -201,17 +252,28 @@ public final class RequestWork {
         if (!awaitsWork) {
             return Disposables.disposed();
         }
-        Entry entry = new Entry(key, expiry, time, awaited, scope);
+        Entry entry = new Entry(key, expiry, time, isAwaited(options, singleResult, scope), scope);
         synchronized (this) {
             running.add(entry);
         }
         return entry;
     }
 
+    /**
+     * A stream may never end. Clients abandon a GET all the time, and waiting for three more kinds of work would do
+     * harm there: a read lock keeps writers out, a call that skips a busy key would answer the client's next request
+     * with nothing, and a filter's lock may enclose an endless response.
+     */
+    private boolean isAwaited(LockOptions options, boolean singleResult, @Nullable WorkScope scope) {
+        return singleResult && !options.isStopOnCancel() && (!reading
+                || !options.isReadLock() && (scope == null || !scope.skipsIfBusy()) && inHandler.getAsBoolean());
+    }
+
     /** Records a locked handler's body with a single value, which is work until the response has that value. */
-    public void awaitUntilCommit(WorkScope handler) {
+    public void trackUntilCommit(WorkScope handler, LockOptions options) {
         LockProtectingWork lock = Objects.requireNonNull(handler.protectingLock(), "running");
-        responseBody.update(track(lock.key(), handler.expiryOptionOfLastLock(), handler.time(), true, null));
+        responseBody.update(track(lock.key(), options.expiry(), handler.time(), options,
+                isAwaited(options, true, handler), null));
     }
 
     /**

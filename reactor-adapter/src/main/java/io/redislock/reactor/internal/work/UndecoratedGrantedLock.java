@@ -16,7 +16,7 @@ public interface UndecoratedGrantedLock extends LockProtectingWork {
 
     LockKey lockKey();
 
-    /** Returns the options of the first acquisition. Those of later reentrant calls are ignored. */
+    /** A reentrant call has the options of the call whose handle it has joined. */
     LockOptions options();
 
     /** Whether this is the handle of a reentrant call, which has joined the lease. */
@@ -31,9 +31,6 @@ public interface UndecoratedGrantedLock extends LockProtectingWork {
      */
     boolean isReleasedByHolder();
 
-    /** Whether another handle on this lease has not been released yet. */
-    boolean hasOtherHolders();
-
     /** Whether closing has ended the lease, but the key is neither released nor past its deadline. Reads the clock. */
     boolean isKeptAfterClose();
 
@@ -46,7 +43,4 @@ public interface UndecoratedGrantedLock extends LockProtectingWork {
 
     /** Returns a separate handle on this lease for a reentrant call, or {@code null} if this lock has been released. */
     @Nullable UndecoratedGrantedLock join(ContextView acquisition);
-
-    /** Like {@link #join}, but the next call of the same transaction does not wait for the new handle. */
-    @Nullable UndecoratedGrantedLock joinAfterCall(ContextView acquisition);
 }

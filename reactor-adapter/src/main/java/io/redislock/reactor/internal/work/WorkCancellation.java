@@ -7,8 +7,9 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 /**
- * The part of a {@link WorkScope} that is needed only by work that is cancelled, finishes on cancel, or belongs to a
- * clean-up. It is created on first use, because the default limit on pending calls depends on their size.
+ * The part of a {@link WorkScope} that is needed only by work that is cancelled, has special terms for that, or
+ * belongs to a clean-up. It is created on first use, because the default limit on pending calls depends on their
+ * size.
  */
 final class WorkCancellation {
 
@@ -16,6 +17,10 @@ final class WorkCancellation {
     volatile List<WorkTracker> transactionTrackers = List.of();
     /** Whether the call was made by a clean-up of the enclosing work. */
     volatile boolean startedByCleanUp;
+    /** These say whether a disconnect from a GET, or a drain, waits for the work. */
+    volatile boolean skipsIfBusy;
+    volatile boolean possiblyEndless;
+    volatile boolean overdue;
 
     private final Sinks.Empty<Void> returned = Sinks.empty();
     private volatile Sinks.@Nullable Empty<Void> ignored;

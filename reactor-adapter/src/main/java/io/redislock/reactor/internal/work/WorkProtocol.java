@@ -1,8 +1,10 @@
 package io.redislock.reactor.internal.work;
 
 import io.redislock.LockLostException;
+import io.redislock.LockOptions;
 import io.redislock.internal.lease.WorkErrorMarker;
 import io.redislock.internal.protocol.WireText;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
@@ -25,15 +27,20 @@ import reactor.util.context.Context;
  */
 public final class WorkProtocol {
 
+    /** A key in the caller's context that says that its stream ends by itself, so that a drain waits for all of it. */
+    public static final String FINITE_STREAM = WorkProtocol.class.getName() + ".finiteStream";
+
     private final WorkScope scope;
     private final LockProtectingWork lock;
+    private final LockOptions options;
     private final Context caller;
     // These two fields need not be volatile, because they matter only to the thread that wrote them.
     private @Nullable Thread endedOn;
     private @Nullable WorkEnd success;
     private volatile @Nullable Disposable inRequest;
 
-    public WorkProtocol(WorkScope scope, LockProtectingWork lock, Context caller) {
+    public WorkProtocol(WorkScope scope, LockProtectingWork lock, LockOptions options, Context caller) {
+        this.options = lock.adjustToOwnOptions(options);
         this.scope = scope;
         this.lock = lock;
         this.caller = caller;
@@ -44,27 +51,40 @@ public final class WorkProtocol {
     }
 
     /**
-     * Runs none of the application's code, so a monitor may be held.
+     * Runs none of the application's code, so a monitor may be held. Check for a cancel afterwards.
      *
+     * @param cancelled whether the caller has cancelled
      * @param onReleased called after the release, with the loss of the lock, the error of a decorator's release, or
      *     {@code null}
      */
-    public void begin(Consumer<@Nullable Throwable> onReleased) {
+    public void begin(BooleanSupplier cancelled, Consumer<@Nullable Throwable> onReleased) {
         scope.begin(lock, () -> release(onReleased));
+        if (finishesOnCancel()) {
+            scope.markFinishOnCancel(caller, cancelled);
+        }
+    }
+
+    public boolean finishesOnCancel() {
+        return options.isFinishOnCancel();
     }
 
     /**
      * Tells the caller's {@link RequestWork}, if there is one, that the work begins. If the result is not {@code null},
      * the work must wait for it, and then check for a cancel.
-     *
-     * @param awaited whether a client's disconnect waits for this work
      */
-    public @Nullable Mono<Boolean> joinRequest(boolean awaited) {
+    public @Nullable Mono<Boolean> joinRequest(boolean singleResult) {
+        if (!singleResult && !finishesOnCancel() && !caller.hasKey(FINITE_STREAM)) {
+            scope.markAsPossiblyEndless();
+        }
         RequestWork request = RequestWork.of(caller);
         if (request == null) {
             return null;
         }
-        inRequest = request.track(lock.key(), scope.expiryOptionOfLastLock(), scope.time(), awaited, scope);
+        if (CallContext.skipsIfBusy(caller)) {
+            scope.markAsSkippingIfBusy();
+        }
+        inRequest = request.track(lock.key(), scope.expiryOptionOfLastLock(), scope.time(), options, singleResult,
+                scope);
         return request.cancelInTransit();
     }
 

@@ -41,7 +41,9 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
     private final CoreSubscriber<? super T> actual;
     private final Function<? super L, ? extends Publisher<? extends T>> work;
     private final boolean singleValued;
-    private final boolean stopOnCancel;
+    /** Also true for a suspending method, whose value does not end its work. */
+    private final boolean singleResult;
+    private final LockOptions options;
     private final WorkScope scope;
 
     @GuardedBy("this")
@@ -53,10 +55,9 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
     private @Nullable Subscription workSubscription;
     @GuardedBy("this")
     private long requested;
-    // These two fields are set under the monitor when the lock arrives, and never change afterwards. Code that reads
-    // them without it runs after the acquisition's signal, or has seen the protocol under the monitor.
+    // This field is set under the monitor when the lock arrives, and never changes afterwards. Code that reads it
+    // without the monitor runs after the acquisition's signal, or has seen it under the monitor.
     private @Nullable WorkProtocol protocol;
-    private boolean finishOnCancel;
     private volatile boolean cancelled;
     /** Whether the work has ended or was aborted, so that its further signals are ignored. */
     private volatile boolean outcomeSettled;
@@ -78,8 +79,8 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
         this.actual = new ThreadLocalRestoringSubscriber<>(actual);
         this.work = work;
         this.singleValued = singleValued;
-        this.finishOnCancel = options.isFinishOnCancel();
-        this.stopOnCancel = options.isStopOnCancel();
+        this.singleResult = singleValued || CallContext.hasSingleResult(actual.currentContext());
+        this.options = options;
         this.scope = new WorkScope(actual.currentContext());
         scope.setSubscriber(actual);
     }
@@ -90,26 +91,20 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
     }
 
     private void startWork(L acquired, LockProtectingWork guard) {
-        WorkProtocol steps = new WorkProtocol(scope, guard, currentContext());
+        WorkProtocol steps = new WorkProtocol(scope, guard, options, currentContext());
         boolean wanted;
         synchronized (this) {
             protocol = steps;
-            finishOnCancel |= guard.shouldFinishOnCancel();
             acquisitionSubscription = null;
             wanted = !cancelled;
-            steps.begin(this::signalOutcomeOnce);
-            if (finishOnCancel) {
-                scope.markFinishOnCancel();
-                scope.trackAsFinishingWork(currentContext(), () -> cancelled);
-            }
+            steps.begin(() -> cancelled, this::signalOutcomeOnce);
         }
         if (!wanted) {
             tryAbortWork(null);
             return;
         }
         runCountedAsRunningWork(() -> {
-            Mono<?> cancelInTransit = steps.joinRequest(!stopOnCancel && !guard.shouldStopOnCancel()
-                    && (singleValued || CallContext.hasSingleResult(currentContext())));
+            Mono<?> cancelInTransit = steps.joinRequest(singleResult);
             if (cancelInTransit == null) {
                 subscribeToWork(acquired);
             } else {
@@ -180,7 +175,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
         }
         if (waiting != null) {
             waiting.cancel();
-        } else if (held != null && finishOnCancel) {
+        } else if (held != null && requireProtocol().finishesOnCancel()) {
             scope.onCancelIgnored();
             scope.enclosingLockLosses().takeUntilOther(held.lost())
                     .subscribe(this::abortWorkAndSignalLoss, this::abortWorkAndSignalLoss);
@@ -207,11 +202,14 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
     @Override
     public void onNext(T next) {
         if (!singleValued && !outcomeSettled && !cancelled) {
+            if (singleResult) {
+                RequestWork.onResult(currentContext(), next);
+            }
             actual.onNext(next);
         } else if (singleValued && trySettleOutcome(next, null)) {
             requireProtocol().end(WorkEnd.ON_THIS_THREAD);
         } else {
-            Operators.onDiscard(next, currentContext());
+            RequestWork.discard(currentContext(), next, !singleResult);
         }
     }
 
@@ -291,16 +289,17 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
             scope.setSubscriber(null);
         }
         if (cancelled || failure != null) {
-            Operators.onDiscard(value, currentContext());
+            RequestWork.discard(currentContext(), value, false);
         }
         if (cancelled) {
-            if (finishOnCancel && error != null) {
+            if (error != null && requireProtocol().finishesOnCancel()) {
                 logFailureAfterCancel(requireProtocol().lock().key(), error);
             }
         } else if (failure != null) {
             actual.onError(failure);
         } else {
             if (value != null) {
+                RequestWork.onResult(currentContext(), value);
                 actual.onNext(value);
             }
             actual.onComplete();

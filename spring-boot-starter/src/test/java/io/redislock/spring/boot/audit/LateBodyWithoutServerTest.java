@@ -1,26 +1,30 @@
 package io.redislock.spring.boot.audit;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.work.RequestWork;
 import io.redislock.spring.boot.Contexts;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.RedisLockAutoConfiguration;
+import io.redislock.spring.boot.support.FlushedLog;
 import io.redislock.spring.boot.support.Refusal;
 import io.redislock.test.InMemoryLocks;
 import io.redislock.testsupport.Await;
 import java.nio.file.Path;
 import java.util.function.Function;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 import org.mockito.AdditionalAnswers;
 import org.mockito.Mockito;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.core.env.PropertySource;
 import org.springframework.core.io.ByteArrayResource;
 import org.springframework.core.io.FileSystemResource;
@@ -31,8 +35,10 @@ import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.RestController;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
 
 /** Results that are read later, without a WebFlux server or without the usual locks. */
+@ExtendWith(OutputCaptureExtension.class)
 class LateBodyWithoutServerTest {
 
     private final ApplicationContextRunner runner = Contexts.runner().withPropertyValues("redislock.in-memory=true");
@@ -52,14 +58,21 @@ class LateBodyWithoutServerTest {
     }
 
     @Test
-    void downloadOfAServletApplicationFailsOnlyForAFile(@TempDir Path folder) {
+    void downloadOfAServletApplicationSucceedsAndWarnsOnlyForAFile(@TempDir Path folder, CapturedOutput log) {
         servlet.withBean(Download.class).run(context -> {
             Download bean = context.getBean(Download.class);
 
             assertThat(bean.send(new ByteArrayResource(new byte[1])).block(Await.PATIENCE)).isNotNull();
-            assertThatThrownBy(() -> bean.send(new FileSystemResource(folder)).block(Await.PATIENCE))
-                    .hasMessageContainingAll("it returns a file", "late-body");
+            assertThat(FlushedLog.read(log)).doesNotContain("Download.send");
+            assertThat(bean.send(new FileSystemResource(folder)).block(Await.PATIENCE)).isNotNull();
+            assertThat(FlushedLog.read(log)).contains("Download.send: it returns a file", "late-body");
         });
+    }
+
+    @Test
+    void declaredFileOfAServletApplicationIsRefused() {
+        servlet.withBean(FileDownload.class).run(context -> assertThat(Refusal.linesOf(context)).singleElement()
+                .asString().contains("FileDownload.send: it returns a file"));
     }
 
     @Test
@@ -81,12 +94,12 @@ class LateBodyWithoutServerTest {
         Mockito.doAnswer(call -> engine.acquireOrFail("tenant:" + call.getArgument(0), call.getArgument(1))
                         .map(lock -> Mockito.mock(RedisLock.class, AdditionalAnswers.delegatesTo(lock))))
                 .when(wrapping).acquireOrFail(Mockito.anyString(), Mockito.any(LockOptions.class));
-        RequestWork request = new RequestWork(false, null);
+        LeaseOwner response = new LeaseOwner(loss -> { });
 
-        respondWith(wrapping, request);
+        respondWith(wrapping, response);
 
         assertThat(engine.holds()).singleElement().satisfies(hold -> assertThat(hold.key()).isEqualTo("tenant:rows"));
-        request.responseLocks().release(loss -> { });
+        response.end().subscribe();
         Await.until("the lock is released", () -> engine.holds().isEmpty());
     }
 
@@ -97,14 +110,16 @@ class LateBodyWithoutServerTest {
         Mockito.doAnswer(call -> call.<Function<RedisLock, ?>>getArgument(2).apply(Mockito.mock(RedisLock.class)))
                 .when(mock).withLock(Mockito.anyString(), Mockito.any(LockOptions.class), Mockito.any());
 
-        respondWith(mock, new RequestWork(false, null));
+        respondWith(mock, new LeaseOwner(loss -> { }));
     }
 
-    private static void respondWith(ReactiveRedisLocks locks, RequestWork request) {
+    private static void respondWith(ReactiveRedisLocks locks, LeaseOwner response) {
         new ApplicationContextRunner().withConfiguration(AutoConfigurations.of(RedisLockAutoConfiguration.class))
                 .withBean(ReactiveRedisLocks.class, () -> locks, bean -> bean.setDestroyMethodName(""))
                 .withBean(Streaming.class).run(context -> assertThat(context.getBean(Streaming.class).rows()
-                        .contextWrite(request::addToContext).block(Await.PATIENCE)).isNotNull());
+                        .contextWrite(new RequestWork(false, false, null)
+                                .addToContext(Context.of(LeaseOwner.class, response)))
+                        .block(Await.PATIENCE)).isNotNull());
     }
 
     static class Service {
@@ -127,6 +142,14 @@ class LateBodyWithoutServerTest {
         @Locked("'rows'")
         Mono<ResponseEntity<Flux<String>>> rows() {
             return Mono.just(ResponseEntity.ok(Flux.just("a", "b")));
+        }
+    }
+
+    static class FileDownload {
+
+        @Locked("'report'")
+        Mono<ResponseEntity<FileSystemResource>> send() {
+            return Mono.empty();
         }
     }
 

@@ -41,18 +41,17 @@ class LockedTimingMistakesTest {
     }
 
     @Test
-    void aCronJobThatEveryInstanceRunsIsRefusedWithAHoldThatFits() {
+    void aCronJobThatCannotClaimItsOwnTicksIsRefused() {
         runner.withBean(CronJobs.class).withPropertyValues("off=-", "on=@daily").run(context ->
-                assertThat(Refusal.linesOf(context))
-                        .allSatisfy(line -> assertThat(line).contains("cron job", "skipIfBusy = true", "repeated-job"))
-                        .map(line -> line.replaceFirst(".*CronJobs\\.(\\w+): .*atLeast = \"(\\w+)\".*", "$1 $2"))
-                        .containsExactlyInAnyOrder("waiting 30m", "patient 30m", "configured 12h", "skipping 30m"));
+                assertThat(Refusal.linesOf(context)).satisfiesExactlyInAnyOrder(
+                        line -> assertThat(line).contains("CronJobs.skipping: ", "cannot claim", "repeated-job"),
+                        line -> assertThat(line).contains(".waiting", ".patient", "the same cron", "repeated-job")));
     }
 
     @Test
-    void aVoidJobIsAdvisedToSkipAndToHold() {
+    void aVoidJobIsAdvisedToReturnItsWork() {
         runner.withBean(VoidJob.class).run(context -> assertThat(context).getFailure()
-                .hasMessageContainingAll("noWait().holdAtLeast(..)", "runWithLock", "busy()", "skipIfBusy = true")
+                .hasMessageContainingAll("withLockCallable", "reentrant()", "once for each tick", "skipIfBusy = true")
                 .hasMessageNotContaining(".block()"));
     }
 

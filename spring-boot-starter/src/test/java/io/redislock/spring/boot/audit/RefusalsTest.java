@@ -52,8 +52,7 @@ class RefusalsTest {
                             line -> assertThat(line).contains("Invalid.renewing", "autoRenew = \"true\"",
                                     "always renewed", "the longest time that the work may take"),
                             line -> assertThat(line).contains("SelfCalling.pay", "another bean", "\"self-call\""),
-                            line -> assertThat(line).contains("Careless.nightly", "skipIfBusy = true",
-                                    "atLeast = \"12h\"", "\"repeated-job\""),
+                            line -> assertThat(line).contains("Careless.nightly", "initialDelay", "\"repeated-job\""),
                             line -> assertThat(line).contains("Careless.hold", "60s", "\"missing-unit\""),
                             line -> assertThat(line).contains("Careless.literal", "outside the quotes",
                                     "\"literal-key\""));
@@ -85,7 +84,7 @@ class RefusalsTest {
     @Test
     void cronThatIsAnExpressionNeedsAHoldToo() {
         runner.withBean(ComputedCron.class).run(context -> assertThat(Refusal.linesOf(context)).singleElement()
-                .asString().contains("ComputedCron.plain", "period in atLeast", "\"repeated-job\""));
+                .asString().contains("ComputedCron.plain", "${placeholders}", "\"repeated-job\""));
     }
 
     @Test
@@ -239,6 +238,7 @@ class RefusalsTest {
     static class Careless {
 
         @Scheduled(cron = "0 0 3 * * *")
+        @Scheduled(initialDelay = 0)
         @Locked("'nightly'")
         Mono<String> nightly() {
             return heldKey();

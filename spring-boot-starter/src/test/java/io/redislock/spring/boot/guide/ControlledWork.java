@@ -63,6 +63,11 @@ final class ControlledWork
     }
 
     @Override
+    public Mono<Void> sendOutboxBatch() {
+        return run().then();
+    }
+
+    @Override
     public int archiveWithJdbc(LocalDate day) {
         run().block(Await.PATIENCE);
         return 1;

@@ -19,6 +19,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.data.redis.core.ReactiveStringRedisTemplate;
 import org.springframework.r2dbc.core.DatabaseClient;
 import reactor.core.publisher.Sinks;
@@ -138,8 +139,31 @@ class GuideTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"invoices, shop:invoices, 720", "prices, shop:prices, 5", "cleanup, shop:cleanup, 5",
-        "archive, shop:archive, 720"})
+    @ValueSource(strings = {"invoices", "archive"})
+    void cronJobRunsOnceForItsTick(String job) {
+        Runnable ended = first.triggerJob(job);
+        Sinks.One<String> run = WORK.awaitNextRun();
+        second.triggerJob(job);
+
+        run.tryEmitValue("done");
+
+        ended.run();
+        assertThat(template().keys("shop:" + job + ":tick:*").count().block(PATIENCE)).isOne();
+    }
+
+    @Test
+    void outboxRunsOnOneInstanceAtATime() {
+        for (ShopInstance runner : List.of(first, second)) {
+            Runnable ended = runner.triggerJob("outbox");
+            Sinks.One<String> run = WORK.awaitNextRun();
+            (runner == first ? second : first).triggerJob("outbox").run();
+            run.tryEmitValue("done");
+            ended.run();
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"prices, shop:prices, 5", "cleanup, shop:cleanup, 5"})
     void jobRunsOncePerPeriodWhetherItFailsOrNot(String job, String pacingKey, long minutes) {
         for (ShopInstance runner : List.of(first, second)) {
             ShopInstance other = runner == first ? second : first;

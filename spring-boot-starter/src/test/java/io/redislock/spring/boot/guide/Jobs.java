@@ -1,11 +1,8 @@
 package io.redislock.spring.boot.guide;
 
-import static io.redislock.RedisLockException.busy;
-
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.Locked;
-import java.time.Duration;
 import java.time.LocalDate;
 import java.time.ZoneOffset;
 import org.springframework.scheduling.annotation.EnableScheduling;
@@ -22,6 +19,7 @@ class Jobs {
         Mono<Void> sendInvoices();
         Mono<Void> importPrices();
         Mono<Void> cleanUp();
+        Mono<Void> sendOutboxBatch();
         int archiveWithJdbc(LocalDate day);
     }
 
@@ -35,7 +33,7 @@ class Jobs {
 
     // Cron: every night at three.
     @Scheduled(cron = "0 0 3 * * *", zone = "UTC")
-    @Locked(value = "'invoices'", skipIfBusy = true, atLeast = "12h")
+    @Locked("'invoices'")
     public Mono<Void> invoices() {
         return tasks.sendInvoices();
     }
@@ -54,14 +52,19 @@ class Jobs {
         return tasks.cleanUp();
     }
 
+    // An outbox or a poller: one instance at a time, as often as possible.
+    @Scheduled(fixedDelay = 1000)
+    @Locked(value = "'outbox'", skipIfBusy = true)
+    public Mono<Void> outbox() {
+        return tasks.sendOutboxBatch();
+    }
+
     // Blocking work, every night at four.
     @Scheduled(cron = "0 0 4 * * *", zone = "UTC")
+    @Locked("'archive'")
     public Mono<Integer> archive() {
-        LockOptions once = locks.defaults().noWait().holdAtLeast(Duration.ofHours(12));
-        return Mono.defer(() -> {
-            LocalDate today = LocalDate.now(ZoneOffset.UTC);
-            return locks.withLockCallable("archive", once, lock -> tasks.archiveWithJdbc(today));
-        }).onErrorComplete(busy());
+        LockOptions inside = locks.defaults().reentrant();
+        return locks.withLockCallable("archive", inside, lock -> tasks.archiveWithJdbc(LocalDate.now(ZoneOffset.UTC)));
     }
 }
 // end

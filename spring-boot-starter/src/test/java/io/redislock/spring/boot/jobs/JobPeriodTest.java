@@ -86,6 +86,7 @@ class JobPeriodTest {
         @Scheduled(cron = "0 0 3 * * MON-FRI")
         @Scheduled(cron = "0 0 3 * * SAT,SUN")
         @Scheduled(cron = "0 0 3 1 * *")
+        @Scheduled(cron = "0 0 0 31 2 *")
         @Locked(value = "'soundWeek'", skipIfBusy = true, atLeast = "12h")
         Mono<Void> soundWeek() {
             return Mono.empty();
@@ -94,7 +95,6 @@ class JobPeriodTest {
         @Scheduled(fixedRate = 60_000)
         @Scheduled(fixedDelay = 50_000)
         @Scheduled(cron = Scheduled.CRON_DISABLED)
-        @Scheduled(cron = "0 0 0 31 2 *")
         @Scheduled(fixedRateString = "#{@periods.job}")
         @Locked(value = "'sound'", skipIfBusy = true, atLeast = "50s")
         Mono<Void> sound() {

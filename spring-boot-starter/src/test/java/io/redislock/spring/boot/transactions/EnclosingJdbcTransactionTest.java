@@ -57,20 +57,18 @@ class EnclosingJdbcTransactionTest {
         }));
 
         assertThat(FlushedLog.read(output).lines().filter(line -> line.contains(WARNING))).singleElement().asString()
-                .contains("WARN", "\"a\"", "Accounts.deposit", "stale data", "survive a rollback",
+                .contains("WARN", "\"a\"", "Accounts.deposit", "survive a rollback",
                         "BlockingLocks.of(locks).withLock(key, lock -> bean.transactionalMethod())");
     }
 
     @Test
-    void onTheCallingThreadOnlyAPermitIsLogged(CapturedOutput output) {
+    void onTheCallingThreadNothingIsLogged(CapturedOutput output) {
         run(locks -> transaction.execute(status -> BlockingLocks.of(locks).withLock("a", lock -> "written")));
-        assertThat(FlushedLog.read(output)).doesNotContain(WARNING);
 
         run(locks -> transaction.execute(status ->
                 BlockingLocks.of(locks).withLock("a", locks.defaults().permits(2), lock -> "written")));
 
-        assertThat(FlushedLog.read(output)).containsOnlyOnce(WARNING)
-                .contains("begin the transaction inside it", "@Order(0)").doesNotContain("another thread");
+        assertThat(FlushedLog.read(output)).doesNotContain(WARNING);
     }
 
     @Test

@@ -23,16 +23,14 @@ class InMemoryTransactionsTest extends TransactionFixture {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void onlyAPermitInsideATransactionIsWarnedOf(boolean inMemory, CapturedOutput log) {
+    void noLockInsideATransactionIsWarnedOf(boolean inMemory, CapturedOutput log) {
         run(inMemory, (locks, accounts) -> {
             accounts.lockedTransaction(accounts.reentrant(KEY, work)).block(PATIENCE);
             accounts.required(locks.withLock("item", lock -> Mono.empty())).block(PATIENCE);
-            assertThat(FlushedLog.read(log)).doesNotContain("is acquired inside");
-
             accounts.required(locks.withLock("pool", locks.defaults().permits(2), lock -> Mono.empty()))
                     .block(PATIENCE);
 
-            assertThat(FlushedLog.read(log)).containsOnlyOnce("is acquired inside");
+            assertThat(FlushedLog.read(log)).doesNotContain("is acquired inside");
         });
     }
 

@@ -42,7 +42,7 @@ internal open class Jobs(private val sendInvoices: suspend () -> Unit) {
 
     // snippet: kotlin-job
     @Scheduled(cron = "0 0 3 * * *", zone = "UTC")
-    @Locked("'invoices'", skipIfBusy = true, atLeast = "12h")
+    @Locked("'invoices'")
     open suspend fun invoices(): Unit = sendInvoices()
     // end
 }

@@ -231,7 +231,8 @@ internal class LockInsideTransactionTest {
         val committing = CompletableFuture<Unit>()
         val heldAtRollback = CompletableFuture<Int>()
         val slowCommit = object : TransactionSynchronization {
-            override fun beforeCommit(readOnly: Boolean) = Mono.never<Void>().doFirst { committing.complete(Unit) }
+            override fun beforeCompletion() =
+                Mono.defer { if (committing.complete(Unit)) Mono.never() else Mono.empty<Void>() }
 
             override fun afterCompletion(status: Int) = isHeld().doOnNext(heldAtRollback::complete).then()
         }
@@ -246,15 +247,10 @@ internal class LockInsideTransactionTest {
     }
 
     @Test
-    fun permitsAndReadOnlyOrUnseenTransactionsReleaseAtOnce(output: CapturedOutput) = LedgerApplication.run {
+    fun readOnlyTransactionReleasesAtOnce() = LedgerApplication.run {
         val body = locks.withLock(KEY) { Mono.just(0) }.then(isHeld())
-        val permit = locks.withLock("pool", locks.defaults().permits(2)) { Mono.just(0) }.then(isHeld("pool"))
 
         assertThat(required.mono(inTransaction(body) { isReadOnly = true }).block(Await.PATIENCE)!!).isEqualTo(0)
-        assertThat(FlushedLog.read(output)).doesNotContain("is acquired inside")
-        assertThat(required.mono(permit).block(Await.PATIENCE)!!).isEqualTo(0)
-        assertThat(unseenOperator.transactional(body).block(Await.PATIENCE)!!).isEqualTo(0)
-        assertThat(FlushedLog.read(output)).contains("TransactionalOperator bean keeps its locks")
     }
 
     @Test

@@ -29,7 +29,7 @@ import reactor.core.publisher.Mono
  * The rollback of an operator waits for its cancelled coroutine. That needs private fields of Reactor, so these tests
  * fail on a version that lacks them.
  */
-internal class OperatorCoroutinesTest {
+internal open class OperatorCoroutinesTest {
     enum class Form(val run: suspend LedgerApplication.(body: suspend () -> Int) -> Unit) {
         ANNOTATION({ body -> required.suspending(body) }),
         EXECUTE_AND_AWAIT({ body -> operator.executeAndAwait { body() } }),

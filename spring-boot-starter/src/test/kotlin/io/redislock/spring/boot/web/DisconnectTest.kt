@@ -16,6 +16,7 @@ import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.AfterAll
 import org.junit.jupiter.api.AfterEach
 import org.junit.jupiter.api.BeforeEach
+import org.junit.jupiter.api.RepeatedTest
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.TestInstance
 import org.junit.jupiter.api.extension.ExtendWith
@@ -36,7 +37,7 @@ import reactor.netty.http.HttpProtocol
 /** Clients that leave a WebFlux application, which has set no option, in the middle of a request. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @ExtendWith(OutputCaptureExtension::class)
-internal class DisconnectTest {
+internal open class DisconnectTest {
     private val shop = WebFluxApplication.start(
         { AnnotatedBeanDefinitionReader(it).register(AnnotatedWork::class.java, Shop::class.java) },
         "server.shutdown=immediate",
@@ -92,9 +93,33 @@ internal class DisconnectTest {
         assertThat(order.steps).containsExactly("charge", "receipt")
     }
 
-    @Test
-    fun singleResultInTheResponseOfALockedHandlerIsChargedOnce() {
-        leave("POST /respond/annotated")
+    @ParameterizedTest
+    @MethodSource("singleResults")
+    fun clientThatLeavesAGetAndAsksAgainIsChargedOnce(form: String) {
+        leave("GET /pay/$form")
+        val retry = send("/pay/$form")
+        order.proceed.complete(Unit)
+
+        assertThat(retry).succeedsWithin(Await.PATIENCE).isEqualTo("receipt")
+        assertThat(order.steps).containsExactly("charge", "receipt")
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+        strings = ["GET /pay/permit", "HEAD /pay/withLock", "POST /pay/readLock", "POST /pay/skipIfBusy"],
+    )
+    fun workKeepsItsKeyAndFinishes(request: String) {
+        leave(request)
+        assertThat(locks.holds()).hasSize(1)
+        finish()
+
+        assertThat(order.steps).containsExactly("charge", "receipt")
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = ["POST", "GET"])
+    fun singleResultInTheResponseOfALockedHandlerIsChargedOnce(method: String) {
+        leave("$method /respond/annotated")
         val retry = send("/respond/annotated")
         order.proceed.complete(Unit)
 
@@ -146,15 +171,25 @@ internal class DisconnectTest {
     @ParameterizedTest
     @ValueSource(
         strings = [
-            "GET /pay/annotated", "HEAD /pay/withLock", "GET /events/filter", "POST /pay/unlocked",
+            "GET /pay/readLock", "HEAD /pay/skipIfBusy", "GET /pay/suspendingSkipIfBusy", "GET /pay/filter",
+            "GET /events/filter", "GET /events/withLock", "GET /route/withLock", "GET /pay/stop", "POST /pay/unlocked",
             "POST /pay/withLockMany", "POST /pay/withLockAsFlow", "POST /pay/annotatedFlux", "POST /pay/annotatedFlow",
             "POST /pay/annotatedBuffers", "POST /pay/stop", "POST /pay/stopUsingWhen", "POST /pay/stopAndAwait",
             "POST /pay/stopAnnotated", "POST /timeout/withLock", "POST /pay/fluxUsingWhen", "POST /pay/handle",
-            "POST /pay/stopMonoUsingWhen", "POST /respond/stop", "GET /respond/annotated",
+            "POST /pay/stopMonoUsingWhen", "POST /respond/stop", "GET /respond/skipIfBusy", "GET /quiet/annotated",
         ],
     )
     fun otherWorkIsCancelledAtOnce(request: String) {
         leave(request)
+
+        await(order.end)
+        awaitRelease()
+        assertThat(order.steps).containsExactly("charge")
+    }
+
+    @Test
+    fun getThatAsksForEventsIsCancelledAtOnce() {
+        leave("GET /respond/annotated", "Accept: text/event-stream")
 
         await(order.end)
         awaitRelease()
@@ -223,13 +258,41 @@ internal class DisconnectTest {
         assertThat(order.steps[0]).isIn("failed", "20 bytes")
     }
 
-    @Test
-    fun bodyThatIsDroppedWithTheResponseIsAnError() {
-        assertThat(send("/late/any", "a\nb\n")).succeedsWithin(Await.PATIENCE).isEqualTo("too slow")
-        await(order.end)
+    @ParameterizedTest
+    @ValueSource(ints = [4, 9])
+    fun bodyThatIsDroppedWithTheResponseIsAnError(declaredLength: Int) {
+        open("POST /late/any", "Content-Length: $declaredLength", "a\nb\n").use {
+            assertThat(it.getInputStream().bufferedReader().readLine()).contains("200")
+            await(order.end)
+            order.proceed.complete(Unit)
+            awaitRelease()
+        }
         finish()
 
-        assertThat(order.steps).doesNotContain("0 rows").hasSize(1)
+        assertThat(order.steps).containsExactly("failed")
+    }
+
+    @RepeatedTest(20)
+    fun bodyIsAnErrorForALockThatIsCalledAfterTheResponse() {
+        assertThat(send("/detached/any", "a\nb\n")).succeedsWithin(Await.PATIENCE).isEqualTo("accepted")
+
+        finish()
+
+        Await.until("the work has ended") { order.steps.isNotEmpty() }
+        assertThat(order.steps).containsExactly("failed")
+    }
+
+    @Test
+    fun bodyThatFollowsAnInterimResponseIsRead() {
+        order.proceed.complete(Unit)
+
+        open("POST /replace/annotated", "Expect: 100-continue\r\nConnection: close\r\nContent-Length: 4").use {
+            val response = it.getInputStream().bufferedReader()
+            assertThat(response.readLine()).contains("100")
+            it.getOutputStream().write("a\nb\n".toByteArray())
+
+            assertThat(response.readText()).endsWith("2 rows")
+        }
     }
 
     @Test
@@ -244,6 +307,15 @@ internal class DisconnectTest {
     fun requestWithoutLocksLooksAsItDoesWithoutTheStarter() {
         assertThat(send("/describe/unlocked", "text")).succeedsWithin(Await.PATIENCE)
             .isEqualTo("text ann POST 127.0.0.1")
+    }
+
+    @Test
+    fun handlerGetsTheServersOwnRequest() {
+        val headers = "X-Forwarded-For: a\r\nx-forwarded-for: b\r\nConnection: close\r\nContent-Length: 1"
+
+        open("POST /headers/unlocked", headers, "x").use {
+            assertThat(it.getInputStream().reader().readText()).endsWith("[a, b] [yes] ReactorServerHttpRequest")
+        }
     }
 
     private fun open(request: String, header: String = "Content-Length: 0", body: String = "") =

@@ -6,6 +6,7 @@ import io.redislock.testsupport.Await
 import java.net.Socket
 import java.net.URI
 import java.util.UUID
+import java.util.concurrent.CompletableFuture
 import java.util.concurrent.ConcurrentHashMap
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.AfterAll
@@ -14,8 +15,10 @@ import org.junit.jupiter.api.TestInstance
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.ValueSource
 import org.springframework.context.annotation.AnnotatedBeanDefinitionReader
+import org.springframework.http.ResponseEntity
 import org.springframework.http.server.reactive.ServerHttpResponse
 import org.springframework.http.server.reactive.ServerHttpResponseDecorator
+import org.springframework.web.bind.annotation.ExceptionHandler
 import org.springframework.web.bind.annotation.GetMapping
 import org.springframework.web.bind.annotation.PathVariable
 import org.springframework.web.bind.annotation.RequestMapping
@@ -25,12 +28,13 @@ import reactor.core.publisher.Mono
 import reactor.core.publisher.Sinks
 import reactor.netty.Connection
 
-/** A locked stream whose connection closes just before its first element, so that the write fails before the cancel. */
+/** Locked streams that the server never subscribes to. Spring cancels them itself since 7.1. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
-internal class DroppedBodyTest {
+internal open class DroppedBodyTest {
     @RestController
     class Handlers(private val locks: ReactiveRedisLocks) {
         val cancelled: MutableSet<String> = ConcurrentHashMap.newKeySet()
+        val answered = CompletableFuture<Unit>()
 
         @RequestMapping("/dropped/{id}")
         fun dropped(@PathVariable("id") id: String, response: ServerHttpResponse): Flux<List<Int>> {
@@ -45,6 +49,23 @@ internal class DroppedBodyTest {
                 first.asMono().doOnRequest { channel.eventLoop().execute(closeAndEmit) }.concatWith(Mono.never())
             }.doOnCancel { cancelled += id }
         }
+
+        /** A session that cannot be saved fails the commit in this way. */
+        @GetMapping("/uncommitted/{id}")
+        fun uncommitted(@PathVariable("id") id: String, response: ServerHttpResponse): Flux<Int> {
+            response.beforeCommit { Mono.error(UnsupportedOperationException()) }
+            return locks.withLockMany(id) { Flux.just(1).concatWith(Mono.never()) }.doOnCancel { cancelled += id }
+        }
+
+        @GetMapping("/lockedLater/{id}")
+        fun lockedLater(@PathVariable("id") id: String, response: ServerHttpResponse): Flux<Int> {
+            response.beforeCommit { Mono.error(UnsupportedOperationException()) }
+            val locked = Mono.fromFuture(answered).thenMany(locks.withLockMany(id) { Flux.never<Int>() })
+            return Flux.merge(Flux.just(1).hide(), locked).doOnCancel { cancelled += id }
+        }
+
+        @ExceptionHandler
+        fun withoutBody(failure: UnsupportedOperationException) = ResponseEntity.status(503).build<Void>()
 
         @GetMapping("/whole/{id}")
         fun whole(@PathVariable("id") id: String): Flux<Int> =
@@ -72,6 +93,21 @@ internal class DroppedBodyTest {
             Await.until("the stream is cancelled") { id in handlers.cancelled }
         }
         Await.until("the lock is free") { locks.query(id).block(Await.PATIENCE) == null }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = ["uncommitted", "lockedLater"])
+    fun streamWhoseResponseCannotBeCommittedIsCancelled(path: String) {
+        val id = UUID.randomUUID().toString()
+
+        Socket("127.0.0.1", port).use {
+            it.getOutputStream().write("GET /$path/$id HTTP/1.1\r\nHost: localhost\r\n\r\n".toByteArray())
+            assertThat(it.getInputStream().bufferedReader().readLine()).contains("503")
+            if (path == "lockedLater") handlers.answered.complete(Unit)
+
+            Await.until("the stream is cancelled") { id in handlers.cancelled }
+            Await.until("the lock is free") { locks.query(id).block(Await.PATIENCE) == null }
+        }
     }
 
     @Test

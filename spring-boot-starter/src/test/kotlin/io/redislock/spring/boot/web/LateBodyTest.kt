@@ -226,7 +226,7 @@ internal class LateBodyTest {
             .onErrorResume(IllegalStateException::class.java) { Mono.just("${it.message} ") }
         answer { reports.publisher(id, Flux.concat(fenced, heldOrFree)) }
 
-        assertThat(send().get().body()).contains("Add fenced() to the handler's call").endsWith("held")
+        assertThat(send().get().body()).contains("Add fenced() to the earlier call").endsWith("held")
     }
 
     @Test

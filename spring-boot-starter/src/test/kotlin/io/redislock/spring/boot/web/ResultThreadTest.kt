@@ -19,6 +19,7 @@ import org.springframework.web.bind.annotation.GetMapping
 import org.springframework.web.bind.annotation.PathVariable
 import org.springframework.web.bind.annotation.RestController
 import reactor.core.publisher.Mono
+import reactor.core.scheduler.Schedulers
 
 /** The thread on which a handler on Reactor Netty gets the result of its lock. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
@@ -37,6 +38,12 @@ internal class ResultThreadTest {
         @GetMapping("/block")
         fun block(): Mono<String> = locks.withLockCallable(UUID.randomUUID().toString()) { "done" }
             .mapNotNull { Mono.just(it).hide().block() }
+
+        @GetMapping("/elastic/{form}")
+        fun elastic(@PathVariable("form") form: String): Mono<String> =
+            shop.locked(form, UUID.randomUUID().toString(), Mono.just("done"))
+                .map { checkNotNull(locks.withLock(UUID.randomUUID().toString()) { _ -> Mono.just(it) }.block()) }
+                .subscribeOn(Schedulers.boundedElastic())
 
         @GetMapping("/wait/{how}")
         fun waitOnTheLoop(@PathVariable("how") how: String): Mono<String> = Mono.deferContextual { request ->
@@ -66,7 +73,7 @@ internal class ResultThreadTest {
         ],
     )
     fun resultReturnsToTheLoopOfItsRequest(form: String) =
-        Await.until("a result of $form returns") { get("/thread/$form") == "own loop" }
+        Await.until("most results return") { List(10) { get("/thread/$form") }.count("own loop"::equals) >= 8 }
 
     @ParameterizedTest
     @ValueSource(strings = ["parked", "spinning"])
@@ -77,6 +84,12 @@ internal class ResultThreadTest {
     @Test
     fun stepAfterBlockingWorkMayBlock() {
         assertThat(List(20) { get("/block") }).containsOnly("done")
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = ["withLock", "withLocks", "usingWhen", "monoUsingWhen", "annotated", "unconfined"])
+    fun handlerOnAThreadThatMayBlockCanBlockAfterItsLock(form: String) {
+        assertThat(List(20) { get("/elastic/$form") }).containsOnly("done")
     }
 
     private fun get(path: String): String {

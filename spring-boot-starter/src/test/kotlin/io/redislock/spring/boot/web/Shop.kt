@@ -64,8 +64,18 @@ internal open class AnnotatedWork {
     @Locked("#id", stopOnCancel = true)
     open fun stopping(id: String, work: Mono<String>): Mono<String> = work
 
+    @Locked("#id", skipIfBusy = true)
+    open fun skipping(id: String, work: Mono<String>): Mono<String> = work
+
+    @Locked("#id", skipIfBusy = true)
+    open suspend fun skippingSuspending(id: String, work: Mono<String>): String? = work.awaitSingle()
+
+    @Locked("#id", skipIfBusy = true)
+    open fun skippingResponse(id: String, work: Mono<String>): Mono<ResponseEntity<Mono<String>>> =
+        Mono.just(ResponseEntity.ok(work))
+
     @Locked("#id")
-    open fun buffers(id: String, work: Mono<String>): Mono<List<DataBuffer>> = work.map { emptyList() }
+    open fun buffers(id: String, work: Mono<String>): Mono<Pair<String, DataBuffer?>> = work.map { it to null }
 }
 
 /** Each path is `/{action}/{form}/{id}`. */
@@ -102,6 +112,10 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
         "stopMonoUsingWhen" -> Mono.usingWhen(locks.acquire(id, stopping), { work }, RedisLock::release)
         "stopAndAwait" -> mono { locks.withLockAndAwait(id, stopping) { work.awaitSingle() } }
         "stopAnnotated" -> methods.stopping(id, work)
+        "permit" -> locks.withLock(id, locks.defaults().permits(3)) { work }
+        "readLock" -> locks.withLock(id, locks.defaults().readLock()) { work }
+        "skipIfBusy" -> methods.skipping(id, work)
+        "suspendingSkipIfBusy" -> mono { methods.skippingSuspending(id, work) }
         "unlocked", "filter" -> work
         else -> error(form)
     }
@@ -116,8 +130,18 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
     fun payInResponse(
         @PathVariable("form") form: String,
         @PathVariable("id") id: String,
-    ): Mono<ResponseEntity<Mono<String>>> =
-        (if (form == "stop") methods::stoppingResponse else methods::response)(id, Order.of(id).pay())
+    ): Mono<ResponseEntity<Mono<String>>> = when (form) {
+        "stop" -> methods::stoppingResponse
+        "skipIfBusy" -> methods::skippingResponse
+        else -> methods::response
+    }(id, Order.of(id).pay())
+
+    /** As Spring Cloud Gateway runs the filters of a route. */
+    @RequestMapping("/route/{form}/{id}")
+    fun route(@PathVariable("form") form: String, @PathVariable("id") id: String, exchange: ServerWebExchange) =
+        pay(form, id).doFirst {
+            exchange.attributes["org.springframework.cloud.gateway.support.ServerWebExchangeUtils.gatewayRoute"] = id
+        }
 
     @RequestMapping("/book/{form}/{id}")
     fun book(@PathVariable("form") form: String, @PathVariable("id") id: String) = locked(form, id, Order.of(id).book())
@@ -138,7 +162,12 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
         pay(form, id).timeout(Mono.fromFuture(Order.of(id).disconnected), Mono.just("too slow"))
 
     @RequestMapping("/events/{form}/{id}", produces = ["text/event-stream"])
-    fun events(@PathVariable("id") id: String): Flux<String> = Flux.just("hello").concatWith(Order.of(id).pay())
+    fun events(@PathVariable("form") form: String, @PathVariable("id") id: String): Flux<String> =
+        Flux.just("hello").concatWith(pay(form, id))
+
+    @RequestMapping("/quiet/{form}/{id}", produces = ["text/event-stream"])
+    fun quietEvents(@PathVariable("form") form: String, @PathVariable("id") id: String): Flux<String> =
+        pay(form, id).thenMany(Flux.never())
 
     @RequestMapping("/replace/{form}/{id}")
     fun replace(
@@ -163,11 +192,26 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
     fun answerBeforeReading(@PathVariable("id") id: String, @RequestBody(required = false) body: Flux<String>) =
         replace("finishOnCancel", id, body).timeout(Mono.fromFuture(Order.of(id).begun), Mono.just("too slow"))
 
+    @RequestMapping("/detached/{form}/{id}")
+    fun lockAfterAnswering(@PathVariable("id") id: String, request: ServerHttpRequest) = Mono.deferContextual {
+        val order = Order.of(id)
+        order.pause().then(locks.withLock(id) { request.body.count() }).flatMap { count -> order.step("$count parts") }
+            .onErrorResume { _ -> order.step("failed") }.contextWrite(it).subscribe()
+        Mono.just("accepted")
+    }
+
     @RequestMapping("/describe/{form}/{id}")
     fun describe(request: ServerHttpRequest, exchange: ServerWebExchange, @RequestBody body: String): String {
         exchange.attributes["user"] = "ann"
         val native = (request as AbstractServerHttpRequest).getNativeRequest<HttpServerRequest>()
         return "$body ${request.attributes["user"]} ${native.method()} ${request.remoteAddress?.address?.hostAddress}"
+    }
+
+    @RequestMapping("/headers/{form}/{id}")
+    fun headers(request: ServerHttpRequest): String {
+        ServerHttpRequestDecorator.getNativeRequest<HttpServerRequest>(request).requestHeaders().set("Late", "yes")
+        val (forwarded, late) = listOf("X-Forwarded-For", "Late").map(request.headers::getValuesAsList)
+        return "$forwarded $late ${request.javaClass.simpleName}"
     }
 
     /** Like many applications, this one logs every error. */

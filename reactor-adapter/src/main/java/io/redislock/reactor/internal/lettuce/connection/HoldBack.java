@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -12,8 +13,11 @@ import reactor.core.Disposables;
  * Delays the acquisitions on a server that may have lost locks. It would grant their keys again while the first holders
  * still work. During the delay, those holders reconnect, check their leases and cancel their work.
  *
- * <p>After its own reconnect, Lettuce writes the commands that it has kept, so some acquisitions run all the same.
- * {@link StoreCall} repeats them afterwards, or for a {@code take}, delays the reply.
+ * <p>An acquisition does not wait here, where it would use up its timeout, its lease and a slot of the limiter. It
+ * fails at once with {@link #REJECTION}, and its caller makes a new attempt when {@link #nanosSinceEnd} says so. That
+ * includes the commands that Lettuce has kept and writes after its own reconnect, which run all the same. Only two
+ * things wait here: the reply to such a {@code take}, and a command that a Cluster has redirected with ASK, whose
+ * caller does not know of this server.
  */
 public final class HoldBack {
 
@@ -22,6 +26,9 @@ public final class HoldBack {
      * for its next poll of the Sentinels. The rest is for connecting and for checking its leases.
      */
     static final Duration DURATION = Duration.ofMillis(1250);
+
+    static final Throwable REJECTION = StoreFailure.withoutEffect("the server may have lost locks in a failover or a "
+            + "restart, so new ones are held back", null);
 
     private final Disposable.Swap timer = Disposables.swap();
     @GuardedBy("this")
@@ -44,7 +51,7 @@ public final class HoldBack {
     }
 
     boolean isActive() {
-        return active;
+        return active && nanosSinceEnd() < 0;
     }
 
     /** Negative during a hold-back, and {@link Long#MAX_VALUE} if there has been none. */

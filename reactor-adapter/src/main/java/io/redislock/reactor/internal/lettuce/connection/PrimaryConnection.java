@@ -216,8 +216,14 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     // ---- what is seen of the server -------------------------------------------------------------------------------
 
     public void send(StoreCommand<?> command) {
-        if (holdsBack(command) && holdBack.tryDelay(() -> send(command))) {
-            return;
+        if (holdsBack(command)) {
+            if (!command.asksFirst()) {
+                command.completeExceptionally(HoldBack.REJECTION);
+                return;
+            }
+            if (holdBack.tryDelay(() -> send(command))) {
+                return;
+            }
         }
         if (dropped != null) {
             dropped.add(command);
@@ -266,7 +272,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     /** The server accepts no writes. Another copy is sent when one does, unless it is withdrawn before. */
     void refused(StoreCommand<?> command, StoreCommand<?> again, String error) {
         if (command.isIn(outbox())) {
-            detector.onRejection(error);
+            detector.onCommandRejected(error);
         }
         park(command, again, true, "Redis refuses writes: " + ErrorHint.appendTo(error));
     }
@@ -454,11 +460,6 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
 
     NewServerDetector detector() {
         return detector;
-    }
-
-    /** Whether an acquisition that is sent now is held back, or may be once there is a connection. */
-    public boolean mayHoldBack() {
-        return holdBack.isActive() || refusing || !isOpen() || detector.awaitsScript();
     }
 
     /** Whether it has been connected, but does not serve now. */

@@ -15,7 +15,6 @@ import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.io.IOException;
 import java.time.Duration;
-import java.time.temporal.ChronoUnit;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import java.util.function.Consumer;
@@ -250,13 +249,13 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
         /**
          * Returns true if the acquisition has run before its server could be trusted, so that its reply must not count.
-         * It is repeated later, as a script if only that can reveal a restart. A repeated take would find its own value
-         * and fail, so its reply is delayed instead.
+         * It is repeated, as a script if only that can reveal a restart. A repeated take would find its own value and
+         * fail, so its reply is delayed instead.
          */
         private boolean holdsBackReply(StoreCommand<R> replied, PrimaryConnection from) {
             if (call.purpose == Purpose.TAKE) {
                 from.detector().onAcquisitionAnswered(replied.script());
-                return from.holdBack().tryDelay(() -> Steps.run(() -> deliver(replied, null, from)));
+                return delaysReply(replied, from);
             }
             StoreCommand<R> again = from.holdsBack(replied) ? call.request.command(this)
                     : replied.script().isEmpty() && from.detector().awaitsScript() ? call.request.asScript(this) : null;
@@ -270,10 +269,21 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             return true;
         }
 
+        private boolean delaysReply(StoreCommand<R> replied, PrimaryConnection from) {
+            if (!from.holdsBack(replied)) {
+                return false;
+            }
+            unset();
+            if (phase == SENT) {
+                from.timeouts().set(this, call.timeout.plus(HoldBack.DURATION));
+            }
+            return from.holdBack().tryDelay(() -> Steps.run(() -> deliver(replied, null, from)));
+        }
+
         private void handleFailure(StoreCommand<R> failed, Throwable failure) {
             if (isReplyOfWrongType(failure) && failed.timesWritten() > 0 && !Outbox.of(failed).leaveIfOutOfStep()) {
                 leaveConnectionAndFail(failed, failure);
-            } else if (!resends(failed, null, failure)) {
+            } else if (failure == HoldBack.REJECTION || !resends(failed, null, failure)) {
                 fail(failed, failure);
             }
         }
@@ -394,9 +404,6 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
 
         @Override
         protected void due() {
-            if (restartsAfterHoldBack()) {
-                return;
-            }
             CoreSubscriber<? super Answer<T>> subscriber = end();
             if (subscriber == null) {
                 return;
@@ -421,20 +428,6 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                 subscriber.onError(StoreFailure.timedOut("Redis did not answer" + within + "; the command may have run",
                         null, true, over, late));
             }
-        }
-
-        /** The timeout of an acquisition begins anew when a hold-back ends, or that could make the call fail. */
-        private boolean restartsAfterHoldBack() {
-            if (!call.purpose.mayGiveKeyToNewHolder() || phase != SENT) {
-                return false;
-            }
-            PrimaryConnection to = server();
-            Duration left = call.timeout.minusNanos(to.holdBack().nanosSinceEnd());
-            if (left.toMillis() <= 0) {
-                return false;
-            }
-            to.timeouts().set(this, left.truncatedTo(ChronoUnit.MILLIS));
-            return true;
         }
 
         /** Ends the call and returns the subscriber to signal, or {@code null} if it has ended already. */

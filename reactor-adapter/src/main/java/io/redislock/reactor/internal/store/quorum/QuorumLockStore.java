@@ -259,6 +259,10 @@ public final class QuorumLockStore implements LockStore, InFlightLimiterProvider
                     return retreat(votes, TakeReply.TAKEN::equals,
                             failure -> failure.lateReply().map(late -> late.reply() == TakeReply.TAKEN), key, value,
                             timeout).flatMap(free -> {
+                                if (votes.wasRejected() && nanosSinceHoldBack(key) < 0) {
+                                    // The others are released, so its repetition can trust what it finds.
+                                    return Mono.error(StoreFailure.withoutEffect("a majority holds locks back", null));
+                                }
                                 Duration left = timeout.minus(votes.age());
                                 return free && !votes.isResent() && !key.sharing().isShared()
                                         && left.compareTo(votes.age()) > 0

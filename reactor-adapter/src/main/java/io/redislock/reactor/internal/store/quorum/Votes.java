@@ -183,6 +183,11 @@ final class Votes<T> {
                 .take(quorum.majority()).then();
     }
 
+    /** Whether a majority has failed, and the commands of those members certainly had no effect. */
+    boolean wasRejected() {
+        return hasFailed() && !isFailure(StoreFailure::outcomeUnknown);
+    }
+
     private boolean isFailure(Predicate<StoreFailure> which) {
         return failures.stream().anyMatch(failure -> failure instanceof StoreFailure known && which.test(known));
     }

@@ -1,11 +1,12 @@
 package io.redislock.spring.boot.internal.audit;
 
+import io.redislock.spring.boot.internal.Findings;
+import io.redislock.spring.boot.internal.Mistake;
 import io.redislock.spring.boot.internal.Refusals;
-import io.redislock.spring.boot.internal.locked.Findings;
+import io.redislock.spring.boot.internal.advice.MockDetector;
 import io.redislock.spring.boot.internal.locked.LockedAdviceChainFactory;
 import io.redislock.spring.boot.internal.locked.LockedAnnotationDeclaration;
 import io.redislock.spring.boot.internal.locked.LockedMethods;
-import io.redislock.spring.boot.internal.locked.Mistake;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.util.Arrays;
@@ -42,14 +43,18 @@ final class LockedBeanChecks {
         return findingsByMethod.computeIfAbsent(lock.method(), method -> new Findings(method, lock.locked(), refusals));
     }
 
-    /** A class that has passed is not examined again, so further instances of a prototype bean add little cost. */
-    void check(String name, BeanProxyLayers bean) {
+    /**
+     * A class that has passed is not examined again, so further instances of a prototype bean add little cost.
+     *
+     * @param annotated the class of the innermost layer that has locked methods. For a repository, that is a proxy.
+     */
+    void check(String name, BeanProxyLayers bean, Class<?> annotated) {
         if (bean.delegatesToAnotherBean()) {
             return;
         }
-        beans.getBean(LockedMethods.BEAN_NAME, LockedMethods.class)
-                .checkJobsOfBean(name, bean.innermostTarget().getClass());
-        Class<?> type = ClassUtils.getUserClass(bean.innermostTarget());
+        beans.getBean(LockedMethods.BEAN_NAME, LockedMethods.class).checkJobsOfBean(name, annotated,
+                () -> bean.layers().stream().anyMatch(MockDetector::isMock));
+        Class<?> type = ClassUtils.getUserClass(annotated);
         if (examinedClasses.contains(type)) {
             return;
         }
@@ -85,12 +90,7 @@ final class LockedBeanChecks {
      */
     private void checkCallsOnThis(Class<?> type, boolean subclassed, Map<Method, LockedAnnotationDeclaration> locks) {
         SelfInvocationFinder finder = new SelfInvocationFinder(type, subclassed, locks.values());
-        finder.findSelfCalls().forEach(call -> findingsOf(call.lock()).report(Mistake.SELF_CALL,
-                (call.caller() instanceof Method caller ? ClassUtils.getQualifiedMethodName(caller)
-                        : "the constructor of " + call.caller().getName())
-                        + " calls it on this, not through the proxy, so it runs without its lock",
-                "Move it to another bean, or call it on an injected @Lazy reference to this bean. If the caller "
-                        + "always means the same key, give it the same @Locked."));
+        finder.findSelfCalls().forEach(this::reportSelfCall);
         finder.findRenamedOverrides().forEach((bridge, override) -> {
             // Spring would resolve the bridge to any overload that has its name.
             var generic = locks.values().stream().filter(lock -> hasSameSignature(lock.annotatedMethod(), bridge))
@@ -104,6 +104,23 @@ final class LockedBeanChecks {
                         + " run without the lock", "Lock in the function's body instead.");
             }
         });
+    }
+
+    private void reportSelfCall(SelfInvocationFinder.SelfCall call) {
+        String finding = (call.caller() instanceof Method caller ? ClassUtils.getQualifiedMethodName(caller)
+                : "the constructor of " + call.caller().getName()) + " calls it on this, not through the proxy, so it ";
+        String throughProxy = "Move it to another bean, or call it on an injected @Lazy reference to this bean.";
+        LockedAnnotationDeclaration held = call.callersLock();
+        if (held == null) {
+            findingsOf(call.lock()).report(Mistake.SELF_CALL, finding + "runs without its lock",
+                    throughProxy + " If the caller always means the same key, give it the same @Locked.");
+        } else {
+            findingsOf(call.lock()).report(Mistake.SELF_CALL, finding + "runs under the caller's lock on "
+                    + held.normalizedKeyExpressions() + ", and does not take its own on "
+                    + call.lock().normalizedKeyExpressions(), throughProxy + " If the keys can be equal, also set "
+                    + "reentrant = true on it, or the call waits for its own caller. If the caller always holds its "
+                    + "key, and as strictly, the code is right as it is.");
+        }
     }
 
     private static boolean hasSameSignature(Method one, Method other) {

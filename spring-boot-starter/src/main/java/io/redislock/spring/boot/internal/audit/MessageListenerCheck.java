@@ -1,7 +1,7 @@
 package io.redislock.spring.boot.internal.audit;
 
-import io.redislock.spring.boot.internal.locked.Findings;
-import io.redislock.spring.boot.internal.locked.Mistake;
+import io.redislock.spring.boot.internal.Findings;
+import io.redislock.spring.boot.internal.Mistake;
 import java.lang.reflect.Method;
 import java.util.List;
 import java.util.stream.Stream;

@@ -64,7 +64,8 @@ final class SelfInvocationFinder {
     }
 
     /** A call on {@code this}, under its entry point. */
-    record SelfCall(Executable caller, LockedAnnotationDeclaration lock) {
+    record SelfCall(Executable caller, LockedAnnotationDeclaration lock,
+            @Nullable LockedAnnotationDeclaration callersLock) {
     }
 
     /** Unreadable code is skipped. */
@@ -75,7 +76,7 @@ final class SelfInvocationFinder {
                 Optional<LockedAnnotationDeclaration> own = findLockedDeclaration(entry);
                 searchFromEntryPoint(entry, entry.getName(), Type.getMethodDescriptor(entry), called -> {
                     if (own.filter(lock -> lock.coversLockOf(called)).isEmpty()) {
-                        found.add(new SelfCall(entry, called));
+                        found.add(new SelfCall(entry, called, own.orElse(null)));
                     }
                 });
             }
@@ -83,7 +84,7 @@ final class SelfInvocationFinder {
         MethodReflection.typeHierarchy(type)
                 .forEach(each -> runIgnoringReadErrors(() -> List.of(each.getDeclaredConstructors()).forEach(
                 entry -> searchFromEntryPoint(entry, "<init>", Type.getConstructorDescriptor(entry),
-                        called -> found.add(new SelfCall(entry, called))))));
+                        called -> found.add(new SelfCall(entry, called, null))))));
         return found;
     }
 

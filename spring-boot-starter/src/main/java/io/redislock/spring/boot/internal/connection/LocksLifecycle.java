@@ -18,6 +18,13 @@ public final class LocksLifecycle implements SmartLifecycle {
         locks = created;
     }
 
+    void onContextStopping() {
+        SpringRedisLocks current = locks;
+        if (current != null) {
+            current.onContextStopping();
+        }
+    }
+
     @Override
     public void start() {
         SpringRedisLocks current = locks;

@@ -9,7 +9,11 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.context.ApplicationListener;
+import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.SmartLifecycle;
+import org.springframework.context.event.ContextClosedEvent;
+import org.springframework.core.PriorityOrdered;
 import org.springframework.data.redis.connection.RedisConnectionFactory;
 import org.springframework.util.ClassUtils;
 
@@ -31,7 +35,7 @@ import org.springframework.util.ClassUtils;
  * stopped. It is normally selected only if no work needs it, and if it has the same phase as the locks.
  */
 public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, String locksBeanName)
-        implements SmartLifecycle {
+        implements SmartLifecycle, ApplicationListener<ContextClosedEvent>, PriorityOrdered {
 
     private static final boolean SPRING_DATA_REDIS_PRESENT = ClassUtils.isPresent(
             "org.springframework.data.redis.connection.RedisConnectionFactory",
@@ -68,6 +72,7 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
      */
     @Override
     public void stop() {
+        startDrainClock();
         for (String factory : findRedisFactoryNames(beans)) {
             beans.registerDependentBean(factory, LocksLifecycle.BEAN_NAME);
         }
@@ -80,6 +85,26 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
         users.forEach(user -> beans.registerDependentBean(locksBeanName, user));
         for (String user : beans.getDependentBeans(locksBeanName)) {
             beans.registerDependentBean(LocksLifecycle.BEAN_NAME, user);
+        }
+    }
+
+    /** The event comes before any bean stops, and other listeners may wait. A pause has none. */
+    @Override
+    public void onApplicationEvent(ContextClosedEvent event) {
+        if (event.getApplicationContext() instanceof ConfigurableApplicationContext closing
+                && closing.getBeanFactory() == beans) {
+            startDrainClock();
+        }
+    }
+
+    @Override
+    public int getOrder() {
+        return HIGHEST_PRECEDENCE;
+    }
+
+    private void startDrainClock() {
+        if (beans.getSingleton(LocksLifecycle.BEAN_NAME) instanceof LocksLifecycle locks) {
+            locks.onContextStopping();
         }
     }
 

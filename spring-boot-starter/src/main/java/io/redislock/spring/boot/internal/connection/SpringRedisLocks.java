@@ -11,6 +11,7 @@ import io.redislock.reactor.LocksInUse;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.flight.SingleFlight;
+import io.redislock.reactor.internal.holding.Drain;
 import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.thread.AsyncLogger;
@@ -18,7 +19,7 @@ import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
 import io.redislock.reactor.internal.work.WorkScope;
-import io.redislock.spring.boot.internal.transaction.TransactionHooks;
+import io.redislock.spring.boot.internal.transaction.LockInsideTransactionWarnings;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -50,7 +51,8 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     private final int phase;
     private final LockOptions defaults;
     private final List<LockListener> listeners;
-    private final TransactionHooks transactions;
+    private final LockInsideTransactionWarnings transactions = new LockInsideTransactionWarnings();
+    private volatile @Nullable Long stoppingSinceNanos;
 
     /**
      * @param phase that of the connection factory
@@ -64,7 +66,6 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
         this.phase = phase;
         this.defaults = defaults;
         this.listeners = listeners;
-        this.transactions = new TransactionHooks(keyPrefix);
     }
 
     @Override
@@ -162,13 +163,23 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
 
     @Override
     public void start() {
+        stoppingSinceNanos = null;
         connection.start();
+    }
+
+    /** Spring has begun to stop, and may wait for other beans before it reaches this one. */
+    void onContextStopping() {
+        if (stoppingSinceNanos == null) {
+            stoppingSinceNanos = System.nanoTime();
+        }
     }
 
     /** Blocks, so that the connection factory is not stopped, and its client shut down, before this is done. */
     @Override
     public void stop() {
-        connection.stop(Context.empty());
+        Long since = stoppingSinceNanos;
+        connection.stop(since == null ? Context.empty()
+                : Context.of(Drain.STOPPING_FOR, Duration.ofNanos(System.nanoTime() - since)));
     }
 
     @Override
@@ -198,10 +209,7 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     private <T> Mono<T> mono(String key, @Nullable LockOptions acquiring, Function<ReactiveRedisLocks, Mono<T>> call) {
         ReactiveRedisLocks now = connection.current();
         Mono<T> made = now == null ? notReached(key, acquiring) : call.apply(now);
-        return Mono.deferContextual(context -> {
-            if (acquiring != null) {
-                transactions.beforeAcquisition(context, key, acquiring);
-            }
+        return Mono.defer(() -> {
             ReactiveRedisLocks then = connection.current();
             if (then == now) {
                 return made;

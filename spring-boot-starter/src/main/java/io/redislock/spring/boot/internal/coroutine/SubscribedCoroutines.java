@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.internal.coroutine;
 
+import io.redislock.reactor.internal.work.SubscriberChain;
 import io.redislock.reactor.internal.work.WorkTracker;
 import kotlin.Unit;
 import kotlinx.coroutines.Job;
@@ -7,7 +8,6 @@ import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import org.reactivestreams.Subscription;
 import reactor.core.Disposable;
-import reactor.core.Scannable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.MonoSink;
 import reactor.util.context.ContextView;
@@ -18,8 +18,6 @@ import reactor.util.context.ContextView;
  * taken from the subscription instead. If none is found, the rollback does not wait.
  */
 public final class SubscribedCoroutines {
-
-    private static final int MAX_STEPS = 100;
 
     private final ContextView context;
     private volatile @Nullable Subscription subscription;
@@ -56,15 +54,9 @@ public final class SubscribedCoroutines {
 
     /** The subscription to a flow is its job. That to {@code mono { }} is a sink, which disposes of the job. */
     private static @Nullable Job findJob(@Nullable Subscription subscription) {
-        Object source = subscription;
-        try {
-            for (int step = 0; step < MAX_STEPS && source instanceof Scannable link; step++) {
-                source = link instanceof MonoSink<?> sink ? MonoSinkFields.readOnDispose(sink)
-                        : link.scanUnsafe(Scannable.Attr.PARENT);
-            }
-        } catch (RuntimeException ofForeignSubscription) {
-            // The cancel must go on all the same.
-        }
-        return source instanceof Job found ? found : null;
+        Object source = subscription == null ? null : SubscriberChain.UPSTREAM.walkUntil(subscription,
+                link -> link instanceof MonoSink<?> || link instanceof Job);
+        return (source instanceof MonoSink<?> sink ? MonoSinkFields.readOnDispose(sink) : source) instanceof Job found
+                ? found : null;
     }
 }

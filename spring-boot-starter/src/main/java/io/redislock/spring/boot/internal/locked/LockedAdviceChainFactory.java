@@ -1,7 +1,11 @@
 package io.redislock.spring.boot.internal.locked;
 
+import io.redislock.spring.boot.Locked;
+import io.redislock.spring.boot.internal.Findings;
+import io.redislock.spring.boot.internal.Mistake;
 import io.redislock.spring.boot.internal.advice.ContextAndCancellationBridge;
 import io.redislock.spring.boot.internal.advice.ProxyIntrospection;
+import io.redislock.spring.boot.internal.advice.RepeatableInvocation;
 import io.redislock.spring.boot.internal.transaction.LockHoldingTransactionInterceptor;
 import io.redislock.spring.boot.internal.transaction.TransactionAdvisors;
 import java.io.Serializable;
@@ -10,9 +14,6 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
-
-import io.redislock.spring.boot.Locked;
-import io.redislock.spring.boot.internal.advice.RepeatableInvocation;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
@@ -65,7 +66,7 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
         List<Object> chain = new ArrayList<>(advice.subList(0, lockIndex));
         chain.add(locked);
         chain.addAll(insertBridges(advice.subList(lockIndex + 1, advice.size())));
-        return List.of(new RepeatableChainInterceptor(type, chain));
+        return List.of(new RepeatableChainInterceptor(type, chain, locked));
     }
 
     private static void reportBlockingTransaction(Findings findings) {
@@ -122,11 +123,13 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
      * Runs a locked method's chain in Spring's place. It must enclose all the advice, so it is not an ordinary advisor:
      * an advisor that is added later could end up outside it.
      */
-    private record RepeatableChainInterceptor(Class<?> type, List<Object> chain) implements MethodInterceptor {
+    private record RepeatableChainInterceptor(Class<?> type, List<Object> chain, LockedMethod locked)
+            implements MethodInterceptor {
 
         @Override
         public @Nullable Object invoke(MethodInvocation call) throws Throwable {
-            return new RepeatableInvocation((ProxyMethodInvocation) call, type, chain).proceed();
+            return locked.onlyForClaimedTicks(
+                    new RepeatableInvocation((ProxyMethodInvocation) call, type, chain).proceed());
         }
     }
 
@@ -138,7 +141,7 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
     record LockPlaceholderInterceptor(LockedMethods methods) implements MethodInterceptor {
 
         @Override
-        public Object invoke(MethodInvocation invocation) {
+        public @Nullable Object invoke(MethodInvocation invocation) {
             ProxyMethodInvocation call = (ProxyMethodInvocation) invocation;
             AdvisedSupport proxy = Objects.requireNonNull(ProxyIntrospection.findProxyConfiguration(call.getProxy()),
                     "a Spring proxy");
@@ -147,8 +150,8 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
             LockedMethod method = methods.of(call.getMethod(), type).orElseThrow(methods.refusals()::failure);
             List<Object> advice = proxy.getInterceptorsAndDynamicInterceptionAdvice(call.getMethod(), type);
             checkLockIsOutermost(advice, method.findings());
-            return method.invoke(new RepeatableInvocation(call, type,
-                    insertBridges(advice.subList(indexOfLockPlaceholder(advice) + 1, advice.size()))));
+            return method.onlyForClaimedTicks(method.invoke(new RepeatableInvocation(call, type,
+                    insertBridges(advice.subList(indexOfLockPlaceholder(advice) + 1, advice.size())))));
         }
     }
 }

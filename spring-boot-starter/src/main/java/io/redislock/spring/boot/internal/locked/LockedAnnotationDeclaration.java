@@ -52,7 +52,7 @@ public record LockedAnnotationDeclaration(Method method, Method annotatedMethod,
                 || !locked.readLock() && locked.permits() < 0;
     }
 
-    private List<String> normalizedKeyExpressions() {
+    public List<String> normalizedKeyExpressions() {
         return Stream.concat(Stream.of(locked.value()), Stream.of(locked.keys())).filter(key -> !key.isEmpty())
                 .map(key -> LITERAL_OR_SPACE.matcher(key).replaceAll("$1")).toList();
     }

@@ -1,5 +1,12 @@
 package io.redislock.spring.boot.internal.locked;
 
+import io.redislock.internal.protocol.KeyChange;
+import io.redislock.internal.protocol.WireText;
+import io.redislock.spring.boot.Locked;
+import io.redislock.spring.boot.internal.Findings;
+import io.redislock.spring.boot.internal.LocksNotStartedException;
+import io.redislock.spring.boot.internal.Mistake;
+import java.lang.reflect.Field;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -10,12 +17,6 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
-
-import io.redislock.internal.protocol.KeyChange;
-import io.redislock.internal.protocol.WireText;
-import io.redislock.spring.boot.Locked;
-import io.redislock.spring.boot.internal.LocksNotStartedException;
-import java.lang.reflect.Field;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.convert.TypeDescriptor;
 import org.springframework.expression.EvaluationContext;
@@ -26,7 +27,9 @@ import org.springframework.expression.TypeLocator;
 import org.springframework.expression.spel.ExpressionState;
 import org.springframework.expression.spel.SpelNode;
 import org.springframework.expression.spel.ast.BeanReference;
+import org.springframework.expression.spel.ast.ConstructorReference;
 import org.springframework.expression.spel.ast.InlineList;
+import org.springframework.expression.spel.ast.MethodReference;
 import org.springframework.expression.spel.ast.OpPlus;
 import org.springframework.expression.spel.ast.StringLiteral;
 import org.springframework.expression.spel.ast.VariableReference;
@@ -110,6 +113,11 @@ final class LockedKey {
 
     List<String> constantKeys() {
         return constantKeys;
+    }
+
+    boolean callsCode() {
+        return nodes(expression.getAST())
+                .anyMatch(node -> node instanceof MethodReference || node instanceof ConstructorReference);
     }
 
     List<String> of(@Nullable Object[] arguments) {

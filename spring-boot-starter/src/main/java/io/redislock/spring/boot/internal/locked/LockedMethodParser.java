@@ -2,8 +2,12 @@ package io.redislock.spring.boot.internal.locked;
 
 import io.redislock.internal.protocol.WireText;
 import io.redislock.spring.boot.Locked;
+import io.redislock.spring.boot.internal.Findings;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
+import io.redislock.spring.boot.internal.Mistake;
 import io.redislock.spring.boot.internal.Refusals;
+import io.redislock.spring.boot.internal.jobs.Job;
+import io.redislock.spring.boot.internal.jobs.JobSchedule;
 import java.lang.reflect.Method;
 import java.util.List;
 import java.util.Optional;
@@ -44,9 +48,11 @@ record LockedMethodParser(LazyLocksBeanLookup locks, Environment environment, Re
                 findings);
         Job job = !hasProperties ? null : new Job(method, locked, new JobSchedule(method, options.placeholders()),
                 keys.stream().flatMap(key -> key.constantKeys().stream()).toList(), options.onLibraryDefaults(),
-                findings);
+                adapter == null || adapter.supportsEmpty(), findings);
         if (job != null) {
-            job.checkHoldEndsWithinPeriod();
+            if (keys.stream().noneMatch(LockedKey::callsCode)) { // a key with the date in it is new for each run
+                job.checkHoldEndsWithinPeriod();
+            }
             job.checkOtherInstancesSkip();
         }
         return new LockedMethod(method, adapter, locks, keys, options, job,

@@ -1,6 +1,12 @@
 package io.redislock.spring.boot.internal.locked;
 
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.internal.Refusals;
+import io.redislock.spring.boot.internal.jobs.Job;
+import io.redislock.spring.boot.internal.jobs.JobSchedule;
+import io.redislock.spring.boot.internal.jobs.SharedJobKeys;
+import io.redislock.spring.boot.internal.jobs.SkippedRetryCheck;
 import java.lang.reflect.Method;
 import java.util.HashMap;
 import java.util.Map;
@@ -8,14 +14,13 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BooleanSupplier;
-
-import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.spring.boot.Locked;
 import java.util.stream.Stream;
 import org.springframework.aop.support.StaticMethodMatcherPointcutAdvisor;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.core.KotlinDetector;
 import org.springframework.core.Ordered;
+import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.core.env.Environment;
 
 /** Finds the methods with {@link Locked} when their bean is created, and puts the locks around them. */
@@ -61,8 +66,15 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
         locksProvider.getObject();
     }
 
-    public void checkJobsOfBean(String beanName, Class<?> targetClass) {
-        jobsAmong(classes.getOrDefault(targetClass, Map.of())).forEach(job -> sharedJobKeys.checkAndAdd(beanName, job));
+    public void checkJobsOfBean(String beanName, Class<?> targetClass, BooleanSupplier isMock) {
+        jobsAmong(classes.getOrDefault(targetClass, Map.of()))
+                .forEach(job -> sharedJobKeys.checkAndAdd(beanName, job, isMock));
+    }
+
+    /** Checks the jobs of a scheduled bean that a post-processor has wrapped in a further proxy. */
+    public void checkWrappedJobs(Class<?> targetClass) {
+        classes.getOrDefault(targetClass, Map.of()).values()
+                .forEach(method -> method.ifPresent(LockedMethod::requireCallByScheduler));
     }
 
     private static Stream<Job> jobsAmong(Map<Method, Optional<LockedMethod>> methods) {
@@ -79,6 +91,11 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
         return parser.refusals();
     }
 
+    private static boolean isCalledAtStartup(Method method) {
+        return JobSchedule.isScheduled(method) && !KotlinDetector.isSuspendingFunction(method)
+                && ReactiveAdapterRegistry.getSharedInstance().getAdapter(method.getReturnType()) != null;
+    }
+
     /** Looks at all methods of the class, so that a mistake in any of them is found when the bean is created. */
     private Map<Method, Optional<LockedMethod>> in(Class<?> type) {
         Map<Method, Optional<LockedMethod>> known = classes.get(type);
@@ -90,8 +107,11 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
         if (!declared.isEmpty() && on.getAsBoolean()) {
             declared.forEach((method, lock) -> found.put(method, methods.computeIfAbsent(lock, parser::parse)));
             jobsAmong(found).forEach(job -> SkippedRetryCheck.check(job, type));
-            if (!declared.values().stream().allMatch(lock -> MethodReflection.isOverridable(lock.method()))) {
-                throw refusals().failure(); // no proxy could keep the rest of the startup from calling it unlocked
+            // No proxy could keep the rest of the startup from calling such a method unlocked. And the scheduler calls
+            // a job now, and would hide the refusal behind an error of its own.
+            if (found.entrySet().stream().anyMatch(method -> method.getValue().isEmpty()
+                    && (!MethodReflection.isOverridable(method.getKey()) || isCalledAtStartup(method.getKey())))) {
+                throw refusals().failure();
             }
         }
         classes.put(type, found);

@@ -3,6 +3,8 @@ package io.redislock.spring.boot.internal.locked;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.spring.boot.Locked;
+import io.redislock.spring.boot.internal.Findings;
+import io.redislock.spring.boot.internal.Mistake;
 import io.redislock.spring.boot.internal.properties.PropertyValueChecks;
 import java.time.Duration;
 import java.util.function.BiFunction;

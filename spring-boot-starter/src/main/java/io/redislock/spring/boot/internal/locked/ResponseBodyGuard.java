@@ -1,9 +1,14 @@
 package io.redislock.spring.boot.internal.locked;
 
 import io.redislock.LockOptions;
+import io.redislock.reactor.internal.kept.KeepableLock;
+import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.work.RequestWork;
+import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.Locked;
+import io.redislock.spring.boot.internal.Findings;
+import io.redislock.spring.boot.internal.Mistake;
 import java.lang.reflect.Method;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -14,6 +19,7 @@ import org.springframework.core.env.ConfigurableEnvironment;
 import org.springframework.core.env.Environment;
 import org.springframework.core.io.ByteArrayResource;
 import org.springframework.core.io.ClassPathResource;
+import org.springframework.core.io.FileSystemResource;
 import org.springframework.core.io.Resource;
 import org.springframework.core.io.support.ResourceRegion;
 import org.springframework.http.HttpEntity;
@@ -28,22 +34,26 @@ import reactor.util.context.ContextView;
  * Keeps the lock of a {@link Locked} method while WebFlux writes a body that it reads only after the method's result,
  * such as a publisher or a file.
  *
- * <p>A handler is refused if its application can never keep a lock, because it does not run on WebFlux. Otherwise a
- * call outside a request only draws a warning, because that is how a test calls a handler.
+ * <p>A handler is refused at startup if its type shows such a body, and its application does not run on WebFlux. A body
+ * that shows only in the result draws a warning, because the work is done by then. So does a call outside a request,
+ * which is how a test calls a handler.
  *
+ * @param handler whether the result is the response. A service's file is only likely to become its body.
  * @param alwaysLate whether the return type has a publisher nested in it. If not, each result is examined.
- * @param refuses whether a late body fails the call
  */
-record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean refuses) {
+record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean handler) {
 
     private static final String HTTP_ENTITY = "org.springframework.http.HttpEntity";
     private static final String SERVER_RESPONSE = "org.springframework.web.reactive.function.server.ServerResponse";
     private static final List<String> RESPONSES =
             List.of(HTTP_ENTITY, SERVER_RESPONSE, "org.springframework.web.reactive.result.view.Rendering");
     private static final List<String> RESOURCES = List.of(Resource.class.getName(), ResourceRegion.class.getName());
+    private static final List<String> FILES = List.of(FileSystemResource.class.getName());
     private static final boolean HAS_WEB = ClassUtils.isPresent(HTTP_ENTITY, Locked.class.getClassLoader());
     private static final boolean HAS_WEBFLUX = ClassUtils.isPresent(SERVER_RESPONSE, Locked.class.getClassLoader());
     private static final String UNLOCKED = ", and only a handler in a WebFlux request can keep its lock for that";
+    private static final String FILE = "it returns a file, which is read later";
+    private static final String READ_FILE = "Return the file's content as a Mono<byte[]>.";
     private static final String COLLECT =
             "Collect it within the method, or move @Locked to a method of another bean that returns that publisher.";
 
@@ -60,12 +70,15 @@ record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean refuses)
             if (!handler || !onWebFlux) {
                 findings.report(Mistake.LATE_BODY, "the publisher nested in its result runs later" + UNLOCKED, COLLECT);
             }
-            return new ResponseBodyGuard(findings, true, false);
+            return new ResponseBodyGuard(findings, true, handler);
+        }
+        if (handler && !onWebFlux && LockedReturnTypeChecks.mentionsAnyOf(method, FILES)) {
+            findings.report(Mistake.LATE_BODY, FILE + UNLOCKED, READ_FILE);
         }
         boolean mayBeLate = LockedReturnTypeChecks.emitsAnyOf(method, RESPONSES)
                 || LockedReturnTypeChecks.emitsAnyOf(method, RESOURCES)
                 || (mapped && LockedReturnTypeChecks.emitsUnknownType(method));
-        return HAS_WEB && mayBeLate ? new ResponseBodyGuard(findings, false, handler && !onWebFlux) : null;
+        return HAS_WEB && mayBeLate ? new ResponseBodyGuard(findings, false, handler) : null;
     }
 
     private static boolean isOfServletApplication(Environment environment) {
@@ -82,22 +95,24 @@ record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean refuses)
         }
         boolean publisher = alwaysLate
                 || ReactiveAdapterRegistry.getSharedInstance().getAdapter(content.getClass()) != null;
-        RequestWork request = RequestWork.of(work);
         if (!publisher && !mayBeReadLater(content)) {
             return;
         }
-        if (request != null && request.responseLocks().keep(scope, publisher)) {
-            if (!options.isStopOnCancel() && hasSingleValue(contentOf(result))) {
-                request.awaitUntilCommit(scope);
+        RequestWork request = RequestWork.of(work);
+        LeaseOwner response = LeaseOwner.responseOf(work);
+        List<UndecoratedGrantedLock> grants = scope.ownGrants();
+        if (request != null && response != null && !grants.isEmpty()) {
+            grants.forEach(grant -> response.adopt((KeepableLock) grant, scope, !handler));
+            if (hasSingleValue(contentOf(result))) {
+                request.trackUntilCommit(scope, options);
             }
             return;
         }
         if (publisher) {
-            findings.report(Mistake.LATE_BODY, refuses,
+            findings.report(Mistake.LATE_BODY, false,
                     "the body of its response is a publisher, which runs later" + UNLOCKED, COLLECT);
         } else if (content instanceof Resource resource && resource.isFile()) {
-            findings.report(Mistake.LATE_BODY, refuses, "it returns a file, which is read later" + UNLOCKED,
-                    "Return the file's content, as a byte[] or a Flux of them.");
+            findings.report(Mistake.LATE_BODY, false, FILE + UNLOCKED, READ_FILE);
         }
     }
 

@@ -15,6 +15,7 @@
  * <ol>
  * <li>{@code audit} fails the creation of a bean whose advice chains lack a lock.
  * <li>{@code locked} is this package.
+ * <li>{@code jobs} runs a scheduled method as often as intended.
  * <li>{@code transaction} turns a cancellation into a rollback that the lock's release waits for.
  * <li>{@code advice} keeps other advice from skipping or outlasting the lock.
  * <li>{@code coroutine} detects when a cancelled coroutine has ended.

@@ -5,8 +5,8 @@ import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.advice.ContextAndCancellationBridge;
 import io.redislock.spring.boot.internal.advice.ReactiveResultType;
 import io.redislock.spring.boot.internal.coroutine.ConditionallyDecoratedFlow;
-import io.redislock.spring.boot.internal.coroutine.ConditionallyDecoratedFlow.Watch;
 import io.redislock.spring.boot.internal.coroutine.CoroutineInvocations;
+import io.redislock.spring.boot.internal.transaction.kept.CommitCheck;
 import java.lang.reflect.AccessibleObject;
 import java.lang.reflect.Method;
 import org.aopalliance.intercept.MethodInterceptor;
@@ -21,7 +21,6 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 import org.springframework.util.ClassUtils;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
-import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
@@ -62,8 +61,7 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
         if (type.isFlow()) {
             return ConditionallyDecoratedFlow.of(result,
                     context -> CallContext.of(context).inheritedOrThreadScope() != null,
-                    flow -> Flux.deferContextual(context -> state.wrap(flow, method, type, context)),
-                    state::watchFlowOutsideLocks);
+                    flow -> Flux.deferContextual(context -> state.wrap(flow, method, type, context)));
         }
         Publisher<Object> transaction = type.adapter().toPublisher(result);
         return type.fromPublisher(type.adapter().isMultiValue()
@@ -98,31 +96,11 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
                     target == null ? null : AopUtils.getTargetClass(target));
         }
 
-        /** Returns {@code null} if the call is left to the one that has begun the caller's transaction. */
-        private @Nullable TransactionalCall newCallOutsideLocks(ContextView context, boolean stream) {
-            if (TransactionalCall.isInTransaction(context)
-                    && propagation() != TransactionDefinition.PROPAGATION_REQUIRES_NEW) {
-                return null;
-            }
-            TransactionalCall call = new TransactionalCall(context);
-            if (stream) {
-                call.markAsStream();
-            }
-            return call;
-        }
-
-        Watch watchFlowOutsideLocks(Context context) {
-            TransactionalCall call = newCallOutsideLocks(context, true);
-            return call == null ? new Watch(context, cancelled -> { })
-                    : new Watch(call.addToContext(context), call::onEnd);
-        }
-
         Publisher<Object> wrap(Publisher<Object> transaction, Method method, ReactiveResultType type,
                 ContextView context) {
             WorkScope scope = CallContext.of(context).inheritedOrThreadScope();
             if (scope == null) {
-                TransactionalCall call = newCallOutsideLocks(context, type.adapter().isMultiValue());
-                return call == null ? transaction : call.around(transaction);
+                return transaction;
             }
             resultTypeUnderLock = type;
             return GuardedTransaction.holdLockUntilTransactionEnds(transaction,
@@ -148,17 +126,13 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
             state.onProceed();
             ReactiveResultType type = state.resultTypeUnderLock;
             if (type == null) {
-                return invocation.proceed();
+                return state.returned ? CommitCheck.registerAfter(invocation.proceed()) : invocation.proceed();
             }
             Flux<Object> body = Flux.defer(() ->
                     ContextAndCancellationBridge.proceedWithBridge(invocation, rest -> proceedAsPublisher(rest, type)));
             boolean nested = state.propagation() == TransactionDefinition.PROPAGATION_NESTED;
-            return type.fromPublisher(Flux.deferContextual(context -> {
-                if (type.adapter().isMultiValue()) {
-                    TransactionalCall.markAsStream(context);
-                }
-                return GuardedTransaction.wrapBodyToFailOnCancel(body, nested, context);
-            }));
+            return type.fromPublisher(
+                    Flux.deferContextual(context -> GuardedTransaction.wrapBodyToFailOnCancel(body, nested, context)));
         }
 
         private static Publisher<Object> proceedAsPublisher(MethodInvocation rest, ReactiveResultType type) {

@@ -3,6 +3,7 @@ package io.redislock.spring.boot.internal.transaction;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.coroutine.SubscribedCoroutines;
+import io.redislock.spring.boot.internal.transaction.kept.CommitCheck;
 import org.reactivestreams.Publisher;
 import org.springframework.transaction.reactive.TransactionCallback;
 import org.springframework.transaction.reactive.TransactionalOperator;
@@ -32,21 +33,10 @@ final class LockHoldingTransactionalOperator implements TransactionalOperator {
     public <T> Flux<T> execute(TransactionCallback<T> action) {
         return Flux.deferContextual(context -> {
             WorkScope scope = CallContext.of(context).inheritedOrThreadScope();
-            return scope == null ? executeOutsideLocks(action, context) : executeUnderLock(action, scope);
+            return scope == null
+                    ? delegate.execute(status -> CommitCheck.registerAfter(action.doInTransaction(status)))
+                    : executeUnderLock(action, scope);
         });
-    }
-
-    private <T> Publisher<T> executeOutsideLocks(TransactionCallback<T> action, ContextView context) {
-        TransactionalCall call = new TransactionalCall(context);
-        boolean inTransaction = TransactionalCall.isInTransaction(context);
-        return call.around(delegate.execute(status -> {
-            call.setJoined(inTransaction && (!status.isNewTransaction() || status.isNested()));
-            Publisher<T> body = action.doInTransaction(status);
-            if (!(body instanceof Mono)) {
-                call.markAsStream();
-            }
-            return body;
-        }));
     }
 
     @SuppressWarnings("unchecked")
@@ -62,9 +52,6 @@ final class LockHoldingTransactionalOperator implements TransactionalOperator {
     }
 
     private static Flux<Object> track(Publisher<?> body, ContextView context) {
-        if (!(body instanceof Mono)) {
-            TransactionalCall.markAsStream(context);
-        }
         return COROUTINES_PRESENT ? SubscribedCoroutines.trackAfterCancel(body, context) : Flux.from(body);
     }
 }

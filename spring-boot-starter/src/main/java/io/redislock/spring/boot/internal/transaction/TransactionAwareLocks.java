@@ -7,23 +7,13 @@ import io.redislock.reactor.RedisLock;
 import java.util.function.Function;
 import reactor.core.publisher.Mono;
 
-/** Applies the {@link TransactionHooks} to the locks in memory, which have no key prefix. */
+/** Keeps the flights of the locks in memory out of their callers' transactions. */
 public final class TransactionAwareLocks extends ForwardingLocks {
 
-    private final TransactionHooks transactions = new TransactionHooks("");
+    private final LockInsideTransactionWarnings transactions = new LockInsideTransactionWarnings();
 
     public TransactionAwareLocks(ReactiveRedisLocks locks) {
         super(locks);
-    }
-
-    @Override
-    public Mono<RedisLock> acquire(String key, LockOptions options) {
-        return withHooks(key, options, super.acquire(key, options));
-    }
-
-    @Override
-    public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
-        return withHooks(key, options, super.acquireOrFail(key, options));
     }
 
     @Override
@@ -33,12 +23,5 @@ public final class TransactionAwareLocks extends ForwardingLocks {
         delegate().singleFlight(key, options, lookup, compute);
         return transactions.aroundSingleFlight(key, lookup,
                 checkedLookup -> delegate().singleFlight(key, options, checkedLookup, compute));
-    }
-
-    private Mono<RedisLock> withHooks(String key, LockOptions options, Mono<RedisLock> acquisition) {
-        return Mono.deferContextual(context -> {
-            transactions.beforeAcquisition(context, key, options);
-            return acquisition;
-        });
     }
 }

@@ -27,7 +27,7 @@ final class TransactionEndDeadline implements TransactionSynchronization {
     private static final AsyncLogger LOG = AsyncLogger.of(ReactiveRedisLocks.class);
 
     /** A rollback that takes longer is queued behind a statement, which may wait for a row of the caller. */
-    static final Duration PROMPT_ROLLBACK = Duration.ofSeconds(1);
+    private static final Duration PROMPT_ROLLBACK = Duration.ofSeconds(1);
 
     private final Disposable.Swap timer = Disposables.swap();
     private final Disposable.Swap slowRollbackTimer = Disposables.swap();

@@ -2,22 +2,15 @@
  * Makes sure that a reactive transaction has ended before the lock around it is released. Read
  * {@link GuardedTransaction} first: it turns a cancel into a rollback that can be awaited. {@link TransactionAdvisors}
  * and {@link LockHoldingTransactionInterceptor} put it around Spring's transaction advice, and
- * {@link LockHoldingTransactionalOperator} around an operator.
- * {@link TransactionContextFork} keeps a cancelled nested call apart from its
- * caller, and {@link TransactionLoan} lets the consumer of a stream share its transaction all the same.
- * {@link LeaseCheckBeforeCommit} prevents a commit after the lease has ended.
- *
- * <p>In the opposite nesting, {@link ReactiveTransactionLocks} and {@link BlockingTransactionLocks} keep a lock until
- * the transaction around it has ended, and {@link LockInsideTransactionWarnings} warns where they cannot.
- * {@link FinishingWorkSynchronization} keeps such a transaction atomic.
+ * {@link LockHoldingTransactionalOperator} around an operator. For the opposite nesting, see the package {@code kept}.
  *
  * <p>The <i>body</i> is the transactional method or callback itself, without the begin, commit or rollback around it. A
  * cancelled or failed body has <i>stopped</i> once {@code subscribe()} on its publisher has returned, and its
  * coroutines and finishing work have ended. The return matters because its synchronous code runs inside that call. A
- * <i>blocking</i> transaction is bound to a thread, as with JDBC or JPA, and needs only the {@link LostLockCommitVeto}.
+ * <i>blocking</i> transaction is bound to a thread, as with JDBC or JPA.
  *
- * <p>{@code GuardedTransaction}, {@code TransactionalCall}, {@code SuspendingMethodMarker} and
- * {@code LockInsideTransactionWarnings} are also keys in the Reactor context, which only the starter reads.
+ * <p>{@code GuardedTransaction}, {@code SuspendingMethodMarker} and {@code LockInsideTransactionWarnings} are also
+ * keys in the Reactor context, which only the starter reads.
  */
 @NullMarked
 package io.redislock.spring.boot.internal.transaction;

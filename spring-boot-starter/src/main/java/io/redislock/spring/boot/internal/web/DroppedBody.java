@@ -1,22 +1,26 @@
 package io.redislock.spring.boot.internal.web;
 
+import io.redislock.reactor.internal.work.SubscriberChain;
+import java.lang.reflect.Field;
 import org.jspecify.annotations.Nullable;
+import org.reactivestreams.Publisher;
 import org.reactivestreams.Subscription;
-import org.springframework.http.server.reactive.ChannelSendOperator;
+import org.springframework.core.io.buffer.DataBuffer;
+import org.springframework.core.io.buffer.DataBufferUtils;
 import org.springframework.http.server.reactive.ServerHttpResponse;
 import org.springframework.http.server.reactive.ServerHttpResponseDecorator;
+import org.springframework.util.ReflectionUtils;
 import reactor.core.CoreSubscriber;
-import reactor.core.Disposable;
-import reactor.core.Scannable;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
 
 /**
- * A commit action that finds the subscription to a streamed response body, to cancel it if the server drops it.
+ * A commit action that finds a streamed response body which the server has not subscribed to.
  *
  * <p>Spring takes a stream's first element before it hands the stream to the server. If the connection has just closed,
- * Reactor Netty fails the write without subscribing, and that failure ends the request before the server's cancel
- * arrives. The stream is then never cancelled, so a lock around it would be renewed for an hour.
+ * or another commit action fails, the server never subscribes. Spring before 7.1 then does not cancel the stream, so a
+ * lock around it would be renewed for an hour.
  *
  * <p>A decorator of the response would be simpler, but applications cast the response to the server's own types.
  */
@@ -31,21 +35,40 @@ final class DroppedBody extends Mono<Void> {
     }
 
     /** Call this once the request has ended or been cancelled. */
-    void cancelIfDisconnected(ServerHttpResponse response) {
-        Object subscriber = commit;
-        if (subscriber == null || !isDisconnected(response)) {
-            return;
-        }
-        while (subscriber instanceof Scannable operator) {
-            subscriber = operator.scanUnsafe(Scannable.Attr.ACTUAL);
-        }
-        if (subscriber instanceof Subscription body && body.getClass().getNestHost() == ChannelSendOperator.class) {
+    void cancelIfUnread(ServerHttpResponse response) {
+        if (findUnread() instanceof Subscription body) {
+            try {
+                ServerHttpResponseDecorator.getNativeResponse(response);
+            } catch (IllegalStateException | IllegalArgumentException noServer) {
+                return; // WebTestClient reads the body after the request has ended.
+            }
             body.cancel();
         }
     }
 
-    private static boolean isDisconnected(ServerHttpResponse response) {
-        Object connection = ServerHttpResponseDecorator.getNativeResponse(response);
-        return connection instanceof Disposable channel && channel.isDisposed();
+    /**
+     * Reads the body in place of the server, and releases its buffers. Call this from a later commit action, which must
+     * never complete if the result is true.
+     */
+    boolean tryDrain(Runnable onEnd) {
+        if (!(findUnread() instanceof Publisher<?> body)) {
+            return false;
+        }
+        Flux.from(body).concatMap(item -> item instanceof Publisher<?> flushed ? flushed : Mono.just(item))
+                .ofType(DataBuffer.class).subscribe(DataBufferUtils::release, failure -> onEnd.run(), onEnd);
+        return true;
+    }
+
+    private @Nullable Object findUnread() {
+        Object start = commit;
+        Field body = HiddenFields.RESPONSE_BODY;
+        Field reader = HiddenFields.RESPONSE_BODY_READER;
+        if (start == null || body == null || reader == null) {
+            return null;
+        }
+        Class<?> writeType = body.getDeclaringClass();
+        Object write = SubscriberChain.DOWNSTREAM.walkUntil(start, writeType::isInstance);
+        Object found = writeType.isInstance(write) ? ReflectionUtils.getField(body, write) : null;
+        return found != null && ReflectionUtils.getField(reader, found) == null ? found : null;
     }
 }

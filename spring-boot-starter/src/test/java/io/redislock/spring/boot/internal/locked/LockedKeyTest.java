@@ -1,5 +1,13 @@
 package io.redislock.spring.boot.internal.locked;
 
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.params.provider.Arguments.arguments;
+
+import io.redislock.spring.boot.Locked;
+import io.redislock.spring.boot.internal.Findings;
+import io.redislock.spring.boot.internal.LocksNotStartedException;
 import io.redislock.spring.boot.internal.Refusals;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
@@ -9,9 +17,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.stream.Stream;
-
-import io.redislock.spring.boot.Locked;
-import io.redislock.spring.boot.internal.LocksNotStartedException;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -23,11 +28,6 @@ import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.util.ClassUtils;
 import reactor.core.publisher.Mono;
-
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatIllegalArgumentException;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.junit.jupiter.params.provider.Arguments.arguments;
 
 /** A key that would lock nothing is an error; a doubtful one is used, with one warning. */
 @ExtendWith(OutputCaptureExtension.class)

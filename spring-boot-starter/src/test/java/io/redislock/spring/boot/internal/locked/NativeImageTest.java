@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.RedisLockAutoConfiguration;
+import io.redislock.spring.boot.internal.jobs.SchedulerStack;
 import java.time.LocalDate;
 import java.util.UUID;
 import java.util.stream.Stream;
@@ -41,9 +42,9 @@ class NativeImageTest {
     void theFramesOfItsReflectionDoNotHideTheScheduler() {
         String scheduler = "org.springframework.scheduling.annotation.ScheduledAnnotationReactiveSupport";
 
-        assertThat(SkipIfBusyErrorFilter.leadsToScheduler(
+        assertThat(SchedulerStack.leadsToScheduler(
                 Stream.of("com.oracle.svm.core.reflect.SubstrateMethodAccessor", scheduler))).isTrue();
-        assertThat(SkipIfBusyErrorFilter.leadsToScheduler(Stream.of("com.example.Retries", scheduler))).isFalse();
+        assertThat(SchedulerStack.leadsToScheduler(Stream.of("com.example.Retries", scheduler))).isFalse();
     }
 
     private void assertInvocable(Class<?> type, String method) {

@@ -1,0 +1,86 @@
+package io.redislock.reactor.internal.holding;
+
+import io.redislock.LockLoss;
+import io.redislock.LockOptions;
+import io.redislock.reactor.internal.work.ReactorUsingWhen;
+import java.time.Duration;
+import java.util.Collections;
+import java.util.List;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+import reactor.util.context.ContextView;
+
+/**
+ * The limits of one call on a lease that an owner keeps. Once that lease serves more than its first call, it is renewed
+ * without a limit of its own, and this class ends it when a lease of the call's own would have ended.
+ */
+public final class CallTerms {
+
+    private final HeldLease held;
+    private final LockOptions options;
+    private final @Nullable ReactorUsingWhen usingWhen;
+    private final Disposable.Swap timer = Disposables.swap();
+    /** Is {@code null} until the lock is used. */
+    private volatile @Nullable Supplier<Duration> sinceStart;
+    private volatile Duration limit;
+
+    public CallTerms(HeldLease held, LockOptions options, ContextView acquisition) {
+        this.held = held;
+        this.options = options;
+        this.usingWhen = ReactorUsingWhen.of(acquisition);
+        this.limit = options.maxHold().orElse(options.expiry());
+    }
+
+    /** Takes the limits over from the lease. Returns {@code null} if its first call has never used it. */
+    public static @Nullable CallTerms ofFirstCall(HeldLease held) {
+        Duration heldFor = held.time().liftMaximumHold();
+        if (heldFor == null) {
+            return null;
+        }
+        CallTerms terms = new CallTerms(held, held.options(), held.context());
+        terms.limit = held.options().maxHold().orElse(heldFor.plus(held.lease().remaining()));
+        terms.start(heldFor);
+        return terms;
+    }
+
+    public void start(Duration heldFor) {
+        if (sinceStart == null) {
+            sinceStart = held.clock().startCountdown(heldFor.negated());
+            check();
+        }
+    }
+
+    public void onExtended(Duration expiry) {
+        if (options.maxHold().isEmpty() && expiry.compareTo(remaining()) > 0) {
+            limit = elapsed().plus(expiry);
+        }
+    }
+
+    public Duration remaining() {
+        return Collections.max(List.of(limit.minus(elapsed()), Duration.ZERO));
+    }
+
+    /** Returns the rest of the call's minimum hold. */
+    public Duration end() {
+        timer.dispose();
+        return sinceStart == null ? Duration.ZERO : held.time().onCallEnded(options, elapsed());
+    }
+
+    private void check() {
+        if (usingWhen != null && usingWhen.mustRenew(options, elapsed())) {
+            onExtended(options.expiry());
+        }
+        if (!remaining().isZero()) {
+            timer.replace(held.clock().schedule(this::check, remaining()));
+        } else if (!timer.isDisposed()) {
+            held.lease().lose(options.maxHold().isPresent() ? LockLoss.MAX_HOLD_REACHED : LockLoss.EXPIRED);
+        }
+    }
+
+    private Duration elapsed() {
+        Supplier<Duration> countdown = sinceStart;
+        return countdown == null ? Duration.ZERO : countdown.get().negated();
+    }
+}

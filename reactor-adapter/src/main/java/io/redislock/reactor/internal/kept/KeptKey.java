@@ -1,0 +1,169 @@
+package io.redislock.reactor.internal.kept;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.LocalHold;
+import io.redislock.reactor.internal.work.ActivityAwaitedAfterCancel;
+import io.redislock.reactor.internal.work.WorkScope;
+import java.util.ArrayList;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
+import java.util.function.Consumer;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
+
+/**
+ * One key of an owner: the lease that it keeps, and the calls that take turns on it, in order. Readers have their turns
+ * together. The owner counts as work under the lease, so closing waits for it.
+ */
+final class KeptKey {
+
+    private record Kept(KeepableLock lock, WorkScope scope, Disposable activity) {
+    }
+
+    /** A revocation prevents the commit, so the end of the transaction is the end of its writes. */
+    private static final ActivityAwaitedAfterCancel OPEN_TRANSACTION = new ActivityAwaitedAfterCancel() {
+        @Override
+        public boolean wasToldToStop() {
+            return true;
+        }
+
+        @Override
+        public LocalHold.Stage stageWhileStopping() {
+            return LocalHold.Stage.WORK;
+        }
+    };
+
+    private final @Nullable Consumer<Throwable> abort;
+    @GuardedBy("this")
+    private final Set<Turn> waiting = new LinkedHashSet<>();
+    @GuardedBy("this")
+    private final Set<Turn> running = new LinkedHashSet<>();
+    volatile boolean ended;
+    private volatile @Nullable Kept kept;
+    private volatile @Nullable WorkScope handler;
+    private volatile boolean tentative;
+
+    KeptKey(@Nullable Consumer<Throwable> abort) {
+        this.abort = abort;
+    }
+
+    // ---- the lease -------------------------------------------------------------------------------------------------
+
+    @Nullable KeepableLock lease() {
+        Kept now = kept;
+        return now == null ? null : now.lock;
+    }
+
+    boolean isTentative() {
+        return tentative;
+    }
+
+    /** A transaction's read lock cannot be upgraded, so it yields as it would have without the transaction. */
+    boolean yieldsToCallThatNeedsMore() {
+        KeepableLock lease = lease();
+        return tentative || (abort == null && lease != null && lease.options().isReadLock());
+    }
+
+    boolean wasReturnedBy(@Nullable WorkScope work) {
+        return work != null && work == handler;
+    }
+
+    void adopt(KeepableLock lock, @Nullable WorkScope returnedBy, boolean mayYield) {
+        tentative = mayYield && (tentative || kept == null);
+        handler = returnedBy;
+        if (keep(lock, turn -> false)) {
+            Turn turn = new Turn(this, lock.options().isReadLock(), false);
+            synchronized (this) {
+                running.add(turn);
+            }
+            lock.addTurn(turn);
+        }
+    }
+
+    /** @param shared chooses the call's turns that last until this owner ends */
+    boolean keep(KeepableLock lock, Predicate<Turn> shared) {
+        KeepableLock joined;
+        synchronized (this) {
+            WorkScope scope = WorkScope.withoutEnclosingWork();
+            joined = kept != null || ended ? null
+                    : lock.joinAsOwner(shared, scope.contextForAcquisition(Context.empty()));
+            if (joined == null) {
+                return false;
+            }
+            scope.begin(joined, () -> { });
+            kept = new Kept(joined, scope,
+                    abort == null ? scope.deferRelease(OPEN_TRANSACTION) : Disposables.disposed());
+        }
+        if (abort != null) {
+            joined.lost().map(joined::createLossError).subscribe(abort);
+        }
+        return true;
+    }
+
+    Mono<Void> giveUpLease() {
+        Kept last;
+        synchronized (this) {
+            last = kept;
+            kept = null;
+        }
+        if (last == null) {
+            return Mono.empty();
+        }
+        last.activity.dispose();
+        last.scope.exitAndReleaseIfLast();
+        return last.lock.release().mapNotNull(released -> last.lock.errorIfLost()).flatMap(Mono::error);
+    }
+
+    /** The calls that still wait find no lease here, and go on as they would without this owner. */
+    Mono<Void> end() {
+        List<Turn> turns;
+        synchronized (this) {
+            ended = true;
+            turns = List.copyOf(running);
+        }
+        turns.forEach(Turn::stopMinimumHold);
+        Mono<Void> release = giveUpLease();
+        admitWaitingCalls();
+        return release;
+    }
+
+    // ---- turns -----------------------------------------------------------------------------------------------------
+
+    /** Returns whether the turn has begun at once. {@link #leave} must follow in any case. */
+    synchronized boolean enter(Turn turn) {
+        boolean free = waiting.isEmpty() && hasRoomFor(turn);
+        (free ? running : waiting).add(turn);
+        return free;
+    }
+
+    void leave(Turn turn) {
+        synchronized (this) {
+            waiting.remove(turn);
+            running.remove(turn);
+        }
+        admitWaitingCalls();
+    }
+
+    private void admitWaitingCalls() {
+        List<Turn> admitted = new ArrayList<>(0);
+        synchronized (this) {
+            while (!waiting.isEmpty() && hasRoomFor(waiting.iterator().next())) {
+                Turn next = waiting.iterator().next();
+                waiting.remove(next);
+                running.add(next);
+                admitted.add(next);
+            }
+        }
+        admitted.forEach(turn -> turn.admitted.tryEmitValue(true));
+    }
+
+    @GuardedBy("this")
+    private boolean hasRoomFor(Turn turn) {
+        return ended || running.isEmpty() || (turn.reader && running.iterator().next().reader);
+    }
+}

@@ -1,0 +1,99 @@
+package io.redislock.reactor.internal.kept;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.internal.protocol.LockKey;
+import io.redislock.reactor.internal.work.LockProtectingWork;
+import io.redislock.reactor.internal.work.WorkScope;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.function.Consumer;
+import java.util.function.Predicate;
+import org.jspecify.annotations.Nullable;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Signal;
+import reactor.util.context.ContextView;
+
+/** A transaction or a response, which keeps leases past their calls. */
+public final class LeaseOwner {
+
+    private record Id(Object issuer, LockKey key) {
+    }
+
+    private final @Nullable Consumer<Throwable> abort;
+    @GuardedBy("this")
+    private final Map<Id, KeptKey> keys = new HashMap<>();
+    private volatile boolean ended;
+
+    /** @param abort stops a response at a loss. A transaction has none, and checks before it commits. */
+    public LeaseOwner(@Nullable Consumer<Throwable> abort) {
+        this.abort = abort;
+    }
+
+    public static @Nullable LeaseOwner responseOf(ContextView context) {
+        return context.getOrDefault(LeaseOwner.class, null);
+    }
+
+    /** Returns {@code null} once the owner has ended, or if it has no lease for the key and is not to get one. */
+    synchronized @Nullable KeptKey find(Object issuer, LockKey key, boolean add) {
+        Id id = new Id(issuer, key);
+        KeptKey found = add && !ended ? keys.computeIfAbsent(id, absent -> new KeptKey(abort)) : keys.get(id);
+        return found != null && (add || found.lease() != null) ? found : null;
+    }
+
+    /**
+     * Keeps a lease that was acquired without a turn at this owner.
+     *
+     * @param handler the work that has returned a response's body. The jobs that it has started do not join the lease.
+     * @param tentative whether the response may turn out not to need the lease
+     */
+    public void adopt(KeepableLock lock, @Nullable WorkScope handler, boolean tentative) {
+        KeptKey key = find(lock.issuer(), lock.lockKey(), true);
+        if (key != null) {
+            key.adopt(lock, handler, tentative);
+        }
+    }
+
+    public boolean hasEnded() {
+        return ended;
+    }
+
+    public synchronized boolean isEmpty() {
+        return keys.isEmpty();
+    }
+
+    public synchronized List<LockProtectingWork> locks() {
+        return keys.values().stream().<LockProtectingWork>map(KeptKey::lease).filter(Objects::nonNull).toList();
+    }
+
+    /** Like {@link #release}, and nothing is kept afterwards. */
+    public Mono<Void> end() {
+        ended = true;
+        return release();
+    }
+
+    /**
+     * The releases begin at the subscription, which must follow, and go on after a cancel. The result completes when
+     * they are answered, or fails with a loss.
+     */
+    public Mono<Void> release() {
+        return release(key -> true);
+    }
+
+    private synchronized Mono<Void> release(Predicate<KeptKey> chosen) {
+        if (keys.isEmpty()) {
+            return Mono.empty();
+        }
+        List<KeptKey> released = keys.values().stream().filter(chosen).toList();
+        keys.values().removeAll(Set.copyOf(released));
+        return Flux.fromIterable(released).flatMap(key -> key.end().materialize(), Integer.MAX_VALUE)
+                .filter(Signal::isOnError).takeLast(1).<Void>dematerialize().then().cache();
+    }
+
+    public void giveUpTentativeLeases() {
+        release(KeptKey::isTentative).onErrorComplete().subscribe();
+    }
+}

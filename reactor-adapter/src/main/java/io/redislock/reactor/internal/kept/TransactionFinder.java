@@ -1,0 +1,37 @@
+package io.redislock.reactor.internal.kept;
+
+import io.redislock.LockOptions;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+import reactor.util.context.ContextView;
+
+/** Tells the engine about the transactions around a call. Call it on the subscribing thread, which may have one. */
+public interface TransactionFinder {
+
+    /**
+     * The owners around one call, innermost first.
+     *
+     * @param firstKeeps whether the first is to keep the call's lease. The call may only join the leases of the others.
+     */
+    record Owners(List<LeaseOwner> all, boolean firstKeeps) {
+
+        public static final Owners NONE = new Owners(List.of(), false);
+    }
+
+    /** Precedes every acquisition, also a reentrant one. */
+    default void beforeAcquisition(ContextView context, LockOptions options) {
+    }
+
+    /**
+     * @param subscriber that of the acquisition
+     * @throws IllegalStateException if no lock may be acquired in the transaction
+     */
+    default Owners findAround(ContextView context, Object subscriber, String key, LockOptions options) {
+        return Owners.NONE;
+    }
+
+    /** Returns the transaction that has to keep a bare handle's lease if it is released now. */
+    default @Nullable LeaseOwner findAroundRelease(ContextView context) {
+        return null;
+    }
+}

@@ -1,0 +1,8 @@
+/**
+ * Scheduled jobs with {@code @Locked}. {@code CronTicks} lets one instance run each tick of a cron, and {@code Job}
+ * decides which jobs get that, and refuses the options that would run a job more or less often than intended.
+ */
+@NullMarked
+package io.redislock.spring.boot.internal.jobs;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,148 @@
+package io.redislock.spring.boot.internal.transaction.kept;
+
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.kept.LeaseOwner;
+import io.redislock.reactor.internal.kept.TransactionFinder.Owners;
+import io.redislock.reactor.internal.thread.CallingThread;
+import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.CallerLookup;
+import io.redislock.reactor.internal.work.LockProtectingWork;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.springframework.core.PriorityOrdered;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.support.ResourceHolder;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+import reactor.core.scheduler.Schedulers;
+import reactor.util.context.ContextView;
+
+/**
+ * Ends the {@link LeaseOwner} of a blocking transaction, before any callback after the commit can lock the same key.
+ *
+ * <p>The lock of a pipeline is not kept. Its work runs on another thread, and so is no part of the transaction.
+ */
+public final class BlockingTransactionLocks implements TransactionSynchronization, PriorityOrdered {
+
+    /** Spring hides the callbacks of a suspended transaction, so these form a chain of their own. */
+    private static final ThreadLocal<@Nullable BlockingTransactionLocks> INNERMOST = new ThreadLocal<>();
+    /** A retry, a chain of handles and a call for several keys make only their first call on the waiting thread. */
+    private static final Map<Object, Owners> BY_LAST_SUBSCRIBER = new ConcurrentHashMap<>();
+
+    private final LeaseOwner owner = new LeaseOwner(null);
+    private final @Nullable BlockingTransactionLocks outer;
+    private final List<Object> lastSubscribers = new ArrayList<>();
+    private boolean suspended;
+
+    private BlockingTransactionLocks(@Nullable BlockingTransactionLocks outer) {
+        this.outer = outer;
+    }
+
+    public static Owners find(ContextView context, Object subscriber, String key) {
+        boolean keeps = canWrite() && !CallContext.isForPipeline(context);
+        if (!keeps && INNERMOST.get() == null && BY_LAST_SUBSCRIBER.isEmpty()) {
+            return Owners.NONE;
+        }
+        Object last = CallerLookup.findLast(context, subscriber);
+        Owners known = CallerLookup.isJob(last) ? Owners.NONE : BY_LAST_SUBSCRIBER.get(last);
+        if (known != null && (!keeps || known.firstKeeps() || known == Owners.NONE)) {
+            return known;
+        }
+        if (keeps) {
+            refuseSnapshot(TransactionSynchronizationManager.getCurrentTransactionIsolationLevel(), key);
+        }
+        BlockingTransactionLocks innermost = keeps ? findOrAdd() : INNERMOST.get();
+        Owners found = new Owners(Stream.iterate(innermost, Objects::nonNull, inner -> inner.outer)
+                .map(transaction -> transaction.owner).toList(), keeps);
+        if (innermost != null && !CallingThread.awaits(context)) {
+            innermost.lastSubscribers.add(last);
+            BY_LAST_SUBSCRIBER.put(last, found);
+        }
+        return found;
+    }
+
+    /** The snapshot may be older than the lock. {@code SERIALIZABLE} fails instead, if all writers use it. */
+    static void refuseSnapshot(@Nullable Integer isolation, String key) {
+        if (isolation != null && isolation == TransactionDefinition.ISOLATION_REPEATABLE_READ) {
+            throw new IllegalStateException("The lock " + WireText.shown(key) + " cannot be acquired inside a "
+                    + "REPEATABLE_READ transaction, which may not see what the previous holder has written. Acquire "
+                    + "the lock first, and begin the transaction inside it");
+        }
+    }
+
+    public static @Nullable LeaseOwner findKeeping() {
+        return canWrite() ? findOrAdd().owner : null;
+    }
+
+    /** Returns the locks that this thread's current transaction keeps. */
+    static List<LockProtectingWork> keptLocks() {
+        BlockingTransactionLocks innermost = INNERMOST.get();
+        return innermost == null || innermost.suspended ? List.of() : innermost.owner.locks();
+    }
+
+    private static BlockingTransactionLocks findOrAdd() {
+        BlockingTransactionLocks innermost = INNERMOST.get();
+        if (innermost == null || innermost.suspended) {
+            innermost = new BlockingTransactionLocks(innermost);
+            TransactionSynchronizationManager.registerSynchronization(innermost);
+            TransactionSynchronizationManager.registerSynchronization(LostLockCommitVeto.INSTANCE);
+            INNERMOST.set(innermost);
+        }
+        return innermost;
+    }
+
+    /** {@code isActualTransactionActive()} is still true in the listeners that run after a transaction has ended. */
+    public static boolean canWrite() {
+        return TransactionSynchronizationManager.isActualTransactionActive()
+                && TransactionSynchronizationManager.isSynchronizationActive()
+                && !TransactionSynchronizationManager.isCurrentTransactionReadOnly() && !isResourceless();
+    }
+
+    /** Under Spring Batch's manager of that name, a JDBC or JPA resource is bound too, but commits on its own. */
+    private static boolean isResourceless() {
+        Map<Object, Object> resources = TransactionSynchronizationManager.getResourceMap();
+        return resources.keySet().stream()
+                .anyMatch(key -> key.getClass().getSimpleName().equals("ResourcelessTransactionManager"))
+                && resources.values().stream().filter(ResourceHolder.class::isInstance)
+                        .map(Resources::isInTransaction).allMatch(Boolean.FALSE::equals);
+    }
+
+    @Override
+    public int getOrder() {
+        return HIGHEST_PRECEDENCE;
+    }
+
+    @Override
+    public void suspend() {
+        suspended = true;
+    }
+
+    @Override
+    public void resume() {
+        suspended = false;
+    }
+
+    @Override
+    public void afterCommit() {
+        CompletableFuture<?> released =
+                owner.end().onErrorComplete().contextWrite(CallingThread::markAsAwaited).toFuture();
+        if (!Schedulers.isInNonBlockingThread()) {
+            released.join();
+        }
+    }
+
+    @Override
+    public void afterCompletion(int status) {
+        if (INNERMOST.get() == this) {
+            INNERMOST.set(outer);
+        }
+        lastSubscribers.forEach(BY_LAST_SUBSCRIBER::remove);
+        afterCommit();
+    }
+}

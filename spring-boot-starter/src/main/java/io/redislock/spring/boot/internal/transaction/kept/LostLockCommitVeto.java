@@ -1,0 +1,72 @@
+package io.redislock.spring.boot.internal.transaction.kept;
+
+import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.CoroutineThreadMarker;
+import io.redislock.reactor.internal.work.LockProtectingWork;
+import io.redislock.reactor.internal.work.WorkScope;
+import java.util.Collections;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.WeakHashMap;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.springframework.transaction.TransactionExecution;
+import org.springframework.transaction.TransactionExecutionListener;
+import org.springframework.transaction.support.TransactionSynchronization;
+import reactor.util.context.Context;
+
+/**
+ * Rolls a blocking transaction back if it has lost a lock that it keeps, or one that was held around its beginning, on
+ * the thread of a blocking function or a coroutine. The interrupt is not enough: JDBC ignores it, and Spring commits
+ * after an {@code InterruptedException}, which is checked. A read-only transaction needs no lock.
+ *
+ * <p>Unlike a {@code TransactionSynchronization}, a listener runs after all of the application's callbacks before the
+ * commit, which may be slow. It is an enum, because transaction managers are serializable.
+ */
+enum LostLockCommitVeto implements TransactionExecutionListener, TransactionSynchronization {
+
+    INSTANCE;
+
+    /** The keys are weak, because a transaction may fail to begin, or never be ended. */
+    private static final Map<TransactionExecution, List<LockProtectingWork>> LOCKS =
+            Collections.synchronizedMap(new WeakHashMap<>());
+
+    @Override
+    public void beforeBegin(TransactionExecution transaction) {
+        WorkScope ofFunction = CallContext.of(Context.empty()).inheritedOrThreadScope();
+        WorkScope ofCoroutine = CoroutineThreadMarker.scopeOfCurrentThread();
+        if ((ofFunction != null || ofCoroutine != null) && transaction.isNewTransaction()
+                && !transaction.isReadOnly()) {
+            // isAcquired() would drop a group of which one key has been released, although the others are held.
+            LOCKS.put(transaction, Stream.of(ofFunction, ofCoroutine).filter(Objects::nonNull)
+                    .flatMap(scope -> scope.ownAndEnclosingLocks().stream())
+                    .filter(lock -> lock.loss().isEmpty()).toList());
+        }
+    }
+
+    @Override
+    public void beforeCommit(TransactionExecution transaction) {
+        if (transaction.isNewTransaction()) {
+            failIfLost(Objects.requireNonNullElse(LOCKS.remove(transaction), List.of()));
+        }
+    }
+
+    /** A manager that is no bean has no listener. */
+    @Override
+    public void beforeCommit(boolean readOnly) {
+        failIfLost(List.of());
+    }
+
+    private static void failIfLost(List<LockProtectingWork> around) {
+        LockProtectingWork.findFirstLoss(around)
+                .or(() -> LockProtectingWork.findFirstLoss(BlockingTransactionLocks.keptLocks())).ifPresent(loss -> {
+                    throw loss;
+                });
+    }
+
+    @Override
+    public void afterRollback(TransactionExecution transaction, @Nullable Throwable failure) {
+        LOCKS.remove(transaction);
+    }
+}

@@ -1,0 +1,153 @@
+package io.redislock.spring.boot.internal.transaction.kept;
+
+import io.redislock.reactor.internal.kept.LeaseOwner;
+import io.redislock.reactor.internal.kept.TransactionFinder.Owners;
+import io.redislock.reactor.internal.time.TimeSource;
+import io.redislock.reactor.internal.work.LockProtectingWork;
+import io.redislock.spring.boot.internal.transaction.context.TransactionState;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+import org.springframework.core.PriorityOrdered;
+import org.springframework.transaction.reactive.TransactionContext;
+import org.springframework.transaction.reactive.TransactionSynchronization;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+import reactor.core.publisher.Mono;
+import reactor.util.context.ContextView;
+
+/**
+ * Ends the {@link LeaseOwner} of a reactive transaction. It comes first among the callbacks, because one after the
+ * commit may lock the same key.
+ *
+ * <p>Spring's report of the end is not reliable:
+ * <ul>
+ * <li>A rollback may hang. The locks are released after a moment all the same, and nothing can commit afterwards.
+ * <li>There is no report if the transaction is cancelled while it is suspended, or a callback before its commit fails
+ *     with a checked exception. A timer therefore looks whether R2DBC's manager has let go of the connection.
+ * <li>The rollback of a suspended transaction takes the callbacks of the inner one, which may be committing.
+ * </ul>
+ */
+public final class ReactiveTransactionLocks implements TransactionSynchronization, PriorityOrdered {
+
+    private static final Duration MOMENT = Duration.ofSeconds(1);
+    private static final Duration LIMIT_OF_OTHER_MANAGERS = Duration.ofHours(1);
+
+    /**
+     * The owners of a context's transactions, innermost first, because Spring hides the callbacks of a suspended one.
+     * As a resource, it follows that context into a fork and a loan.
+     */
+    private record Opened(List<LeaseOwner> owners) {
+    }
+
+    final CommitCheck check = new CommitCheck(this::failIfLost);
+
+    private final LeaseOwner owner = new LeaseOwner(null);
+    private final Disposable.Composite timers = Disposables.composite();
+    private final AtomicInteger completionsBegun = new AtomicInteger();
+    private volatile boolean committing;
+
+    public static Owners find(ContextView context, String key) {
+        TransactionContext transaction = context.getOrDefault(TransactionContext.class, null);
+        if (transaction == null) {
+            return Owners.NONE;
+        }
+        LeaseOwner keeping = SuspendingMethodMarker.appliesTo(context) ? null : findKeeping(context);
+        if (keeping != null) {
+            BlockingTransactionLocks.refuseSnapshot(transaction.getCurrentTransactionIsolationLevel(), key);
+        }
+        return new Owners(Stream.concat(Stream.ofNullable(keeping), openOwners(transaction)).distinct().toList(),
+                keeping != null);
+    }
+
+    public static @Nullable LeaseOwner findKeeping(ContextView context) {
+        TransactionContext transaction = context.getOrDefault(TransactionContext.class, null);
+        Set<TransactionSynchronization> callbacks = transaction == null ? null : transaction.getSynchronizations();
+        if (transaction == null || callbacks == null || !transaction.isActualTransactionActive()
+                || transaction.isCurrentTransactionReadOnly()) {
+            return null;
+        }
+        synchronized (callbacks) { // parallel branches share the set
+            ReactiveTransactionLocks found = findIn(callbacks);
+            if (found == null) {
+                found = new ReactiveTransactionLocks();
+                callbacks.add(found);
+                callbacks.add(found.check);
+                transaction.getResources().put(Opened.class,
+                        new Opened(Stream.concat(Stream.of(found.owner), openOwners(transaction)).toList()));
+                found.watchConnection(transaction);
+            }
+            return found.owner;
+        }
+    }
+
+    static @Nullable ReactiveTransactionLocks findIn(Set<TransactionSynchronization> callbacks) {
+        return TransactionState.findCallback(callbacks, ReactiveTransactionLocks.class);
+    }
+
+    static boolean mayKeepLocks(TransactionContext transaction) {
+        return transaction.getResources().containsKey(Opened.class);
+    }
+
+    private static Stream<LeaseOwner> openOwners(TransactionContext transaction) {
+        return transaction.getResources().get(Opened.class) instanceof Opened opened
+                ? opened.owners.stream().filter(one -> !one.hasEnded()) : Stream.empty();
+    }
+
+    private void watchConnection(TransactionContext transaction) {
+        List<Object> connections = TransactionState.of(transaction).resources().values().stream()
+                .filter(resource -> Boolean.TRUE.equals(Resources.isInTransaction(resource))).toList();
+        endAfter(connections.isEmpty() ? TimeSource.SYSTEM.delayThenLeaveTimerThread(LIMIT_OF_OTHER_MANAGERS)
+                : moment().repeat().any(tick -> connections.stream().map(Resources::isInTransaction)
+                        .anyMatch(Boolean.FALSE::equals)));
+    }
+
+    private static Mono<Long> moment() {
+        return TimeSource.SYSTEM.delayThenLeaveTimerThread(MOMENT);
+    }
+
+    private void endAfter(Mono<?> signal) {
+        timers.add(signal.flatMap(due -> afterCommit()).subscribe());
+    }
+
+    private Mono<Void> failIfLost() {
+        return owner.hasEnded() ? Mono.error(new IllegalStateException(
+                "This transaction cannot commit, because its locks were released when it seemed to have ended"))
+                : LockProtectingWork.findFirstLoss(owner.locks()).map(Mono::<Void>error).orElse(Mono.empty());
+    }
+
+    @Override
+    public int getOrder() {
+        return HIGHEST_PRECEDENCE;
+    }
+
+    @Override
+    public Mono<Void> beforeCommit(boolean readOnly) {
+        committing = true;
+        return Mono.empty();
+    }
+
+    @Override
+    public Mono<Void> beforeCompletion() {
+        completionsBegun.incrementAndGet();
+        if (!committing) {
+            endAfter(moment().filter(tick -> !committing));
+        }
+        return Mono.empty();
+    }
+
+    @Override
+    public Mono<Void> afterCommit() {
+        return Mono.defer(owner::end).onErrorComplete().doOnTerminate(timers::dispose);
+    }
+
+    /** A second completion is another transaction's. This one's commit was sent, and its end will not be reported. */
+    @Override
+    public Mono<Void> afterCompletion(int status) {
+        return committing && status != STATUS_COMMITTED && completionsBegun.get() > 1
+                ? Mono.fromRunnable(() -> endAfter(moment())) : afterCommit();
+    }
+}

@@ -1,0 +1,23 @@
+package io.redislock.spring.boot.internal.transaction.kept;
+
+import io.redislock.reactor.internal.work.WorkScope;
+import org.jspecify.annotations.Nullable;
+import reactor.util.context.Context;
+import reactor.util.context.ContextView;
+
+/**
+ * Marks the acquisition for a locked method that suspends its caller's transaction, which therefore need not keep the
+ * lock. The method's own calls inherit the marker, but are in another scope. This class can be loaded without
+ * spring-tx.
+ */
+public record SuspendingMethodMarker(@Nullable WorkScope callersScope) {
+
+    public static Context addToContext(Context caller) {
+        return caller.put(SuspendingMethodMarker.class, new SuspendingMethodMarker(WorkScope.current(caller)));
+    }
+
+    static boolean appliesTo(ContextView acquisition) {
+        SuspendingMethodMarker marker = acquisition.getOrDefault(SuspendingMethodMarker.class, null);
+        return marker != null && marker.callersScope == WorkScope.current(acquisition);
+    }
+}

@@ -1,0 +1,112 @@
+package io.redislock.spring.boot.internal.web;
+
+import io.netty.channel.ChannelDuplexHandler;
+import io.netty.channel.ChannelHandlerContext;
+import io.netty.channel.ChannelPromise;
+import io.netty.channel.EventLoop;
+import io.netty.handler.codec.http.HttpResponse;
+import io.netty.handler.codec.http.HttpStatusClass;
+import io.netty.handler.codec.http.LastHttpContent;
+import java.lang.reflect.Field;
+import java.util.Objects;
+import org.springframework.http.HttpHeaders;
+import org.springframework.http.server.reactive.ServerHttpRequest;
+import org.springframework.http.server.reactive.ServerHttpRequestDecorator;
+import org.springframework.util.ReflectionUtils;
+import reactor.netty.channel.AbortedException;
+import reactor.netty.channel.ChannelOperations;
+
+/**
+ * Fails the body of a request that was cut off. After a disconnect or the response, Reactor Netty drops what is still
+ * unread, and then completes the body as if it were whole. Work that outlasts its request would take it for an empty or
+ * a short one.
+ *
+ * <p>The error must be unchecked, because Spring commits a transaction after a checked one.
+ *
+ * <p>It is planted in Reactor Netty's own body. A decorator would have to wrap every request, also one that takes no
+ * lock, and applications can tell a decorated or copied request from the original.
+ */
+final class CutOffBody extends ChannelDuplexHandler {
+
+    private final ChannelOperations<?, ?> request;
+
+    private CutOffBody(ChannelOperations<?, ?> request) {
+        this.request = request;
+    }
+
+    /** Whether work may outlast this request without mistaking its body. */
+    static boolean canProtect(ServerHttpRequest request) {
+        return (HiddenFields.REQUEST_BODY != null && HiddenFields.REQUEST_BODY_ERROR != null) || !hasBody(request);
+    }
+
+    private static boolean hasBody(ServerHttpRequest request) {
+        HttpHeaders headers = request.getHeaders();
+        return headers.getContentLength() > 0 || headers.getFirst(HttpHeaders.TRANSFER_ENCODING) != null;
+    }
+
+    static void protect(ServerHttpRequest request) {
+        if (hasBody(request) && canProtect(request) && ServerHttpRequestDecorator.<Object>getNativeRequest(request)
+                instanceof ChannelOperations<?, ?> open) {
+            // The loop may be dropping the body at this moment. It also handles a later reader's subscription.
+            EventLoop loop = open.channel().eventLoop();
+            if (loop.inEventLoop()) {
+                new CutOffBody(open).install();
+            } else if (!loop.isShuttingDown()) {
+                loop.execute(new CutOffBody(open)::install);
+            }
+        }
+    }
+
+    private void install() {
+        if (request.isInboundCancelled()) {
+            plantError();
+        } else if (!request.isInboundDisposed()) {
+            request.addHandlerLast(CutOffBody.class.getName(), this);
+        }
+    }
+
+    /** The end of the response may have passed before this was installed. */
+    @Override
+    public void handlerRemoved(ChannelHandlerContext channel) {
+        if (request.isInboundCancelled()) {
+            plantError();
+        }
+    }
+
+    @Override
+    public void write(ChannelHandlerContext channel, Object message, ChannelPromise written) {
+        boolean interim = message instanceof HttpResponse response
+                && response.status().codeClass() == HttpStatusClass.INFORMATIONAL;
+        if (message instanceof LastHttpContent && !interim && !request.isInboundDisposed()) {
+            plantError();
+            request.discard();
+        }
+        channel.write(message, written);
+    }
+
+    /** A connection that is reset would fail the body with an {@code IOException}. One that is closed does not. */
+    @Override
+    public void exceptionCaught(ChannelHandlerContext channel, Throwable failure) {
+        if (failure instanceof RuntimeException || failure instanceof Error) {
+            channel.fireExceptionCaught(failure);
+        } else {
+            channel.close();
+        }
+    }
+
+    /** Reactor Netty drops the body here unless it has a reader, which gets the rest or an error. */
+    @Override
+    public void channelInactive(ChannelHandlerContext channel) {
+        channel.fireChannelInactive();
+        if (request.isInboundCancelled()) {
+            plantError();
+        }
+    }
+
+    private void plantError() {
+        Field body = Objects.requireNonNull(HiddenFields.REQUEST_BODY, "checked");
+        ReflectionUtils.setField(Objects.requireNonNull(HiddenFields.REQUEST_BODY_ERROR, "checked"),
+                ReflectionUtils.getField(body, request),
+                new AbortedException("The request was over before its body was read"));
+    }
+}

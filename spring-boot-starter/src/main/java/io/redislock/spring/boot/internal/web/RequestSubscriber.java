@@ -1,0 +1,184 @@
+package io.redislock.spring.boot.internal.web;
+
+import io.netty.buffer.ByteBuf;
+import io.redislock.reactor.internal.kept.LeaseOwner;
+import io.redislock.reactor.internal.work.RequestListener;
+import io.redislock.reactor.internal.work.RequestWork;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import org.reactivestreams.Subscription;
+import org.springframework.http.HttpHeaders;
+import org.springframework.http.MediaType;
+import org.springframework.http.server.reactive.ServerHttpRequest;
+import org.springframework.http.server.reactive.ServerHttpResponse;
+import reactor.core.CoreSubscriber;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Operators;
+import reactor.util.context.Context;
+
+/** Stands between the server and the handling of one request. */
+final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, RequestListener {
+
+    private final CoreSubscriber<? super Void> server;
+    private final @Nullable ServerHttpRequest nettyRequest;
+    private final ServerHttpResponse response;
+    private final DroppedBody responseBody = new DroppedBody();
+    private final RequestWork work;
+    private final LeaseOwner locks = new LeaseOwner(this::abort);
+    private final Context context;
+    private final AtomicBoolean signalled = new AtomicBoolean();
+    private Subscription upstream = Operators.emptySubscription();
+    private volatile boolean over;
+    private volatile boolean hasLateBuffers;
+
+    /** @param nettyRequest {@code null} on other servers */
+    RequestSubscriber(CoreSubscriber<? super Void> server, @Nullable ServerHttpRequest nettyRequest,
+            ServerHttpResponse response, RequestWork work) {
+        this.server = server;
+        this.nettyRequest = nettyRequest;
+        this.response = response;
+        this.work = work;
+        this.context = work.addToContext(server.currentContext()).put(LeaseOwner.class, locks);
+    }
+
+    // ---- the server's side -----------------------------------------------------------------------------------------
+
+    @Override
+    public void request(long n) {
+        upstream.request(n);
+    }
+
+    @Override
+    public void cancel() {
+        response.beforeCommit(this::preventFutileWrite);
+        if (response.isCommitted()) {
+            work.onCommit();
+        }
+        work.onDisconnect(isStreaming(), () -> {
+            signalled.set(true);
+            upstream.cancel();
+            cleanUp(loss -> { });
+        });
+    }
+
+    /** A quiet stream of events has not committed its response yet. */
+    private boolean isStreaming() {
+        return response.isCommitted() || isOfEvents(response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE))
+                || nettyRequest != null && isOfEvents(nettyRequest.getHeaders().getFirst(HttpHeaders.ACCEPT));
+    }
+
+    private static boolean isOfEvents(@Nullable String type) {
+        return type != null && (type.startsWith(MediaType.TEXT_EVENT_STREAM_VALUE)
+                || type.startsWith(MediaType.APPLICATION_NDJSON_VALUE));
+    }
+
+    /**
+     * A body that is written to a closed connection fails, and the application's exception handlers would report that.
+     * A response without a body does not fail, and further steps may follow it. A stream of buffers that exist already
+     * is read to its end, because a cancel would drop them unreleased.
+     */
+    private Mono<Void> preventFutileWrite() {
+        boolean draining = hasLateBuffers && responseBody.tryDrain(work::stopWaiting);
+        if (!draining && response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE) != null) {
+            work.stopWaiting();
+        }
+        work.onCommit();
+        return draining ? Mono.never() : Mono.empty();
+    }
+
+    // ---- the application's side ------------------------------------------------------------------------------------
+
+    @Override
+    public Context currentContext() {
+        return context;
+    }
+
+    @Override
+    public void onSubscribe(Subscription subscription) {
+        upstream = subscription;
+        server.onSubscribe(this);
+    }
+
+    /** The exception handlers are cancelled too, so the server answers 500 or closes the connection. */
+    private void abort(Throwable loss) {
+        upstream.cancel();
+        onError(loss);
+    }
+
+    @Override
+    public void onNext(Void never) {
+    }
+
+    @Override
+    public void onError(Throwable failure) {
+        work.onEnd();
+        cleanUp(loss -> signal(failure));
+    }
+
+    @Override
+    public void onComplete() {
+        work.onEnd();
+        cleanUp(this::signal);
+    }
+
+    private void cleanUp(Consumer<@Nullable Throwable> onReleased) {
+        over = true;
+        if (work.hasCalledLock()) {
+            responseBody.cancelIfUnread(response);
+            locks.end().subscribe(null, onReleased::accept, () -> onReleased.accept(null));
+        } else {
+            onReleased.accept(null);
+        }
+    }
+
+    /** This ends an empty or a chunked response, whose client therefore finds the lock free. */
+    private void signal(@Nullable Throwable failure) {
+        if (signalled.getAndSet(true)) {
+            return;
+        }
+        if (failure == null) {
+            server.onComplete();
+        } else {
+            server.onError(failure);
+        }
+    }
+
+    // ---- the locks' side -------------------------------------------------------------------------------------------
+
+    @Override
+    public void onFirstLockCall() {
+        if (nettyRequest != null) {
+            CutOffBody.protect(nettyRequest);
+        }
+        if (over) {
+            cleanUp(loss -> { });
+        }
+    }
+
+    /** Any body may be read from a service's file, but a stream of events would keep that file's lock for ever. */
+    Mono<Void> onCommit() {
+        if (work.hasCalledLock() && response.getHeaders().getFirst(HttpHeaders.ACCEPT_RANGES) == null
+                && isOfEvents(response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE))) {
+            locks.giveUpTentativeLeases();
+        }
+        return responseBody;
+    }
+
+    @Override
+    public void onLateResult(Object result) {
+        if (PooledBuffers.areIn(result)) {
+            hasLateBuffers = true;
+        }
+    }
+
+    /** Reactor Netty itself releases the {@code ByteBuf}s of its streams, unless they have been retained. */
+    @Override
+    public void onDropped(Object value, boolean ofStream, Runnable discardHooks) {
+        if (ofStream && value instanceof ByteBuf) {
+            discardHooks.run();
+        } else {
+            PooledBuffers.release(value, discardHooks);
+        }
+    }
+}

@@ -1,0 +1,180 @@
+package io.redislock.spring.boot.transactions;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import io.redislock.LockLostException;
+import io.redislock.reactor.BlockingLocks;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.spring.boot.Contexts;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.RedisServer;
+import java.time.Duration;
+import java.util.List;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.jdbc.core.JdbcTemplate;
+import org.springframework.jdbc.datasource.DataSourceTransactionManager;
+import org.springframework.jdbc.datasource.DriverManagerDataSource;
+import org.springframework.transaction.TransactionDefinition;
+import org.springframework.transaction.support.AbstractPlatformTransactionManager;
+import org.springframework.transaction.support.DefaultTransactionStatus;
+import org.springframework.transaction.support.TransactionSynchronization;
+import org.springframework.transaction.support.TransactionSynchronizationManager;
+import org.springframework.transaction.support.TransactionTemplate;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Schedulers;
+import reactor.util.function.Tuple2;
+import reactor.util.retry.Retry;
+
+/** How a blocking transaction begins and ends as an owner. */
+class KeptByJdbcTransactionTest {
+
+    private final String key = UUID.randomUUID().toString();
+    private final DriverManagerDataSource database =
+            new DriverManagerDataSource("jdbc:h2:mem:" + key + ";DB_CLOSE_DELAY=-1");
+    private final JdbcTemplate jdbc = new JdbcTemplate(database);
+    private final DataSourceTransactionManager manager = new DataSourceTransactionManager(database);
+    private final TransactionTemplate transaction = new TransactionTemplate(manager);
+
+    KeptByJdbcTransactionTest() {
+        jdbc.execute("create table account as select 0 as balance");
+    }
+
+    @Test
+    void callbackAfterTheCommitCanAwaitAWorkerThatLocksTheKey() {
+        run(locks -> transaction.executeWithoutResult(status -> {
+            TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+                @Override
+                public void afterCommit() {
+                    CompletableFuture.runAsync(() -> BlockingLocks.of(locks)
+                            .withLock(key, locks.defaults().noWait(), lock -> deposit())).join();
+                }
+            });
+            BlockingLocks.of(locks).withLock(key, lock -> deposit());
+        }));
+
+        assertThat(balance()).isEqualTo(2);
+    }
+
+    @Test
+    void lossDuringAListenerBeforeTheCommitRollsBack() {
+        run(locks -> assertThatThrownBy(() -> transaction.executeWithoutResult(status -> {
+            BlockingLocks.of(locks).withLock(key, lock -> deposit());
+            TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+                @Override
+                public void beforeCommit(boolean readOnly) {
+                    locks.revoke(key).block(Await.PATIENCE);
+                }
+            });
+        })).isInstanceOf(LockLostException.class));
+
+        assertThat(balance()).isZero();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void handleFromAnotherThreadLosesNoUpdate(boolean firstAttemptIsElsewhere) {
+        run(locks -> Flux.range(0, 100).flatMap(call -> Mono.fromRunnable(() -> transaction.execute(status -> {
+            Mono<RedisLock> retried = locks.acquireOrFail(key, locks.defaults().noWait())
+                    .retryWhen(Retry.fixedDelay(Long.MAX_VALUE, Duration.ofMillis(2)));
+            RedisLock lock = (firstAttemptIsElsewhere ? retried.subscribeOn(Schedulers.parallel()) : retried)
+                    .block(Await.PATIENCE);
+            deposit();
+            lock.release().block(Await.PATIENCE);
+            return Mono.delay(Duration.ofMillis(2)).block();
+        })).subscribeOn(Schedulers.boundedElastic()), 8).blockLast(Await.PATIENCE));
+
+        assertThat(balance()).isEqualTo(100);
+    }
+
+    @Test
+    void chainOfHandlesCanIncludeAKeptKey() {
+        run(locks -> transaction.executeWithoutResult(status -> {
+            BlockingLocks.of(locks).withLock(key, lock -> deposit());
+
+            Tuple2<RedisLock, RedisLock> both = locks.acquireOrFail(key + ":first").publishOn(Schedulers.parallel())
+                    .zipWhen(first -> locks.acquireOrFail(key, locks.defaults().noWait())).block(Await.PATIENCE);
+            both.getT2().release().then(both.getT1().release()).block(Await.PATIENCE);
+
+            assertThat(locks.holds()).hasSize(2);
+        }));
+    }
+
+    @Test
+    void jobThatTheTransactionHasStartedWaitsForItsCommit() {
+        CompletableFuture<Integer> job = new CompletableFuture<>();
+
+        run(locks -> {
+            transaction.executeWithoutResult(status -> {
+                BlockingLocks.of(locks).withLock(key, lock -> deposit());
+                locks.withLockCallable(key, lock -> balance()).subscribe(job::complete);
+                Await.until("the job waits or has run", () -> job.isDone() || !locks.inUse().waiting().isEmpty());
+            });
+
+            assertThat(job).succeedsWithin(Await.PATIENCE).isEqualTo(1);
+        });
+    }
+
+    @Test
+    void batchStepWithoutResourcesKeepsOnlyWhatItsOwnTransactionsLock() {
+        TransactionTemplate step = new TransactionTemplate(new ResourcelessTransactionManager());
+
+        run(locks -> step.executeWithoutResult(tasklet -> {
+            balance(); // This binds a connection that commits on its own.
+            BlockingLocks.of(locks).withLock(key, lock -> transaction.execute(item -> deposit()));
+            assertThat(locks.holds()).isEmpty();
+
+            transaction.executeWithoutResult(item -> {
+                BlockingLocks.of(locks).withLock(key, lock -> deposit());
+                assertThat(locks.holds()).hasSize(1);
+            });
+        }));
+    }
+
+    private int deposit() {
+        return jdbc.update("update account set balance = ?", balance() + 1);
+    }
+
+    private int balance() {
+        return jdbc.queryForObject("select balance from account", Integer.class);
+    }
+
+    private void run(Consumer<ReactiveRedisLocks> test) {
+        Contexts.withDefaultDrain(RedisServer.shared()).withBean(DataSourceTransactionManager.class, () -> manager)
+                .run(context -> test.accept(context.getBean(ReactiveRedisLocks.class)));
+    }
+
+    /** Like Spring Batch's manager of this name, it binds something under itself. */
+    @SuppressWarnings("serial")
+    private static final class ResourcelessTransactionManager extends AbstractPlatformTransactionManager {
+
+        @Override
+        protected Object doGetTransaction() {
+            return this;
+        }
+
+        @Override
+        protected void doBegin(Object transaction, TransactionDefinition definition) {
+            TransactionSynchronizationManager.bindResource(this, List.of());
+            TransactionSynchronizationManager.bindResource("a file writer's buffer", new StringBuilder());
+        }
+
+        @Override
+        protected void doCommit(DefaultTransactionStatus status) {
+            TransactionSynchronizationManager.unbindResource(this);
+            TransactionSynchronizationManager.unbindResource("a file writer's buffer");
+        }
+
+        @Override
+        protected void doRollback(DefaultTransactionStatus status) {
+            doCommit(status);
+        }
+    }
+}
