@@ -17,6 +17,7 @@
     <maven.deploy.skip>true</maven.deploy.skip>
     <jmh.version>1.37</jmh.version>
     <redisson.version>4.8.0</redisson.version>
+    <shedlock.version>7.10.1</shedlock.version>
     <spring-boot.version>4.2.1</spring-boot.version>
     <spring-integration.version>7.2.0</spring-integration.version>
   </properties>
@@ -48,6 +49,11 @@
       <groupId>org.springframework.integration</groupId>
       <artifactId>spring-integration-redis</artifactId>
       <version>${spring-integration.version}</version>
+    </dependency>
+    <dependency>
+      <groupId>net.javacrumbs.shedlock</groupId>
+      <artifactId>shedlock-provider-redis-spring</artifactId>
+      <version>${shedlock.version}</version>
     </dependency>
     <dependency>
       <groupId>io.redislock</groupId>
