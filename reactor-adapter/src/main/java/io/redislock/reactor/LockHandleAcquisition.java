@@ -3,6 +3,7 @@ package io.redislock.reactor;
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.internal.composed.ReentrantJoinAndDeadlockCheck;
+import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.kept.AcquisitionInOwners;
@@ -101,11 +102,14 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
     }
 
     private Mono<LockHandle> acquire(boolean oneOfSeveral) {
-        return table.acquire(waiter).map(lease -> {
-            LockHandle handle = new LockHandle(lease);
-            lease.renewWhileReachable(handle, oneOfSeveral);
-            return handle;
-        });
+        // Lambdas that capture nothing keep a pending call small.
+        return table.acquire(waiter).map(oneOfSeveral ? lease -> wrap(lease, true) : lease -> wrap(lease, false));
+    }
+
+    private static LockHandle wrap(HeldLease lease, boolean oneOfSeveral) {
+        LockHandle handle = new LockHandle(lease);
+        lease.renewWhileReachable(handle, oneOfSeveral);
+        return handle;
     }
 
     /**
