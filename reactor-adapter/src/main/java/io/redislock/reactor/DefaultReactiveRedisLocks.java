@@ -218,7 +218,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
             table.inspect(unfinished::countIfFinishOnCancel, (first, callers) -> { });
             unfinished.logIfAnyCounted(drain.timeout());
         } else {
-            holds.onStartOfDrain(drain.timeout());
+            holds.onStartOfDrain(drain);
         }
         table.dismiss();
     }

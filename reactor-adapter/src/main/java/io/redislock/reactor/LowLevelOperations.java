@@ -89,7 +89,8 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
                 Supplier<Duration> next = patience != null ? patience
                         : clock.startCountdown(left.plus(defaults.commandTimeout()));
                 return Mono.delay(left, clock.timerScheduler())
-                        .flatMap(due -> cancelled ? Mono.error(failure) : sentAfterHoldBack(context, next))
+                        .flatMap(due -> !cancelled ? sentAfterHoldBack(context, next)
+                                : failure.outcomeUnknown() ? Mono.error(failure) : Mono.empty())
                         .map(answer -> new Answer<>(answer.reply(), answer.resent() || failure.outcomeUnknown(),
                                 answer.origin()))
                         .onErrorMap(later -> failure.outcomeUnknown()

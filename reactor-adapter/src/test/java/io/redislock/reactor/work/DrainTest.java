@@ -105,6 +105,18 @@ class DrainTest {
     }
 
     @Test
+    void noticeOfTheDefaultDrainNamesTheLimitOfAStream() {
+        ReactiveRedisLocks plain = virtual.configured(builder -> { });
+        plain.withLockMany("stream", lock -> Flux.never()).onErrorComplete().subscribe();
+
+        try (LoggedLines log = new LoggedLines()) {
+            plain.close().subscribe();
+
+            assertThat(log.with(WAITING_NOTICE)).singleElement().asString().contains("20000 ms", "only 5000 ms");
+        }
+    }
+
+    @Test
     void closingThatWaitsForNoWorkDoesNotSayThatItWaits() {
         try (LoggedLines log = new LoggedLines()) {
             locks.withLock("ended", ended -> Mono.empty()).block();

@@ -5,6 +5,7 @@ import io.redislock.LocalHold;
 import io.redislock.LockListener;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.holding.Drain;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.thread.AsyncLogger;
@@ -56,13 +57,15 @@ public final class LocalHolds {
                 .max(Comparator.comparing(HeldLease::heldDuration)).map(HeldLease::key).ifPresent(consumer));
     }
 
-    public void onStartOfDrain(Duration timeout) {
+    public void onStartOfDrain(Drain drain) {
         List<HeldLease> awaited = heldLeases().filter(held -> held.holders().isAwaitedByDrain()).toList();
         awaited.forEach(held -> held.holders().stopAwaitingDroppedHandles(held.signals().time()));
         awaited.stream().max(Comparator.comparing(HeldLease::heldDuration)).ifPresent(oldest ->
-                LOG.info("Closing waits up to {} ms for the work under the lock {}{}", timeout.toMillis(),
+                LOG.info("Closing waits up to {} ms for the work under the lock {}{}{}", drain.timeout().toMillis(),
                         WireText.shown(oldest.key()),
-                        awaited.size() == 1 ? "" : " and " + (awaited.size() - 1) + " more"));
+                        awaited.size() == 1 ? "" : " and " + (awaited.size() - 1) + " more",
+                        drain.forStreams().equals(drain.timeout()) ? "" : ". A stream gets only "
+                                + drain.forStreams().toMillis() + " ms, unless you set the drain timeout"));
     }
 
     /** Does nothing and returns false while the drain waits for other work, which may in turn wait for a stream. */

@@ -100,6 +100,18 @@ class HoldBackBoundsTest {
     }
 
     @Test
+    void cancelledTakeReportsNoOutage() {
+        connect(server());
+        beginHoldBack();
+
+        locks.take("taken", "ours", PATIENCE).subscribe().dispose();
+        locks.withLock("later", lock -> Mono.delay(SECOND)).block(PATIENCE);
+
+        assertThat(locks.lastOutage().orElseThrow().cause()).doesNotContain("held back");
+        assertThat(locks.query("taken").block(PATIENCE)).isNull();
+    }
+
+    @Test
     void leaseCountsFromTheEndOfTheDelay() {
         connect(server());
         beginHoldBack();
