@@ -5,16 +5,20 @@ import static org.mockito.Mockito.spy;
 
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.RedisLockAutoConfiguration;
+import io.redislock.spring.boot.support.FlushedLog;
 import io.redislock.test.InMemoryLocks;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.autoconfigure.AutoConfigurations;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.data.projection.DefaultMethodInvokingMethodInterceptor;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
@@ -42,6 +46,14 @@ class JobValidationTest {
     @Test
     void cronThatCannotBeReadIsRefused() {
         assertRefused(runner.withBean(Computed.class), "not as #{expressions}");
+    }
+
+    @Test
+    @ExtendWith(OutputCaptureExtension.class)
+    void cronThatAnExpressionMaySwitchOffDrawsAWarning(CapturedOutput output) {
+        runner.withBean(Switched.class).run(context -> assertThat(context).hasNotFailed());
+
+        assertThat(FlushedLog.read(output)).containsOnlyOnce("Switched.run: this cron job cannot claim its ticks");
     }
 
     @ParameterizedTest
@@ -147,6 +159,14 @@ class JobValidationTest {
 
     static class Computed {
         @Scheduled(cron = "#{'0 0 3 * * *'}")
+        @Locked("'job'")
+        public Mono<Void> run() {
+            return Mono.empty();
+        }
+    }
+
+    static class Switched {
+        @Scheduled(cron = "#{${jobs.on:true} ? '0 0 3 * * *' : '-'}")
         @Locked("'job'")
         public Mono<Void> run() {
             return Mono.empty();

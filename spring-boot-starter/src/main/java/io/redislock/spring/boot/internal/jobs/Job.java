@@ -47,7 +47,7 @@ public record Job(Method method, Locked locked, JobSchedule schedule, List<Strin
         Duration wait = options.waitAtMost().orElse(hold);
         // A property that sets the hold to zero, as for a test, is deliberate.
         boolean turnedOff = locked.skipIfBusy() && (locked.atLeast() + locked.holdAfter()).contains("${");
-        boolean repeats = hold.isZero() && schedule.hasCron() && !sharesItsLock() && !turnedOff;
+        boolean repeats = hold.isZero() && schedule.mayHaveCron() && !sharesItsLock() && !turnedOff;
         if (schedule.hasCronAndOtherTrigger() && (repeats || !hold.isZero())) {
             findings.report(Mistake.REPEATED_JOB, "the job has a cron beside another kind of trigger, so "
                     + (repeats ? "its runs cannot be told apart" : "the minimum hold of one skips a run of the other"),
@@ -70,8 +70,8 @@ public record Job(Method method, Locked locked, JobSchedule schedule, List<Strin
         String remedy = !schedule.isReadable() ? "Write the cron and its zone as text or as ${placeholders}, and not "
                 + "as #{expressions}." : !mayBeEmpty ? "Return a type that may be empty."
                         : "Remove atLeast and holdAfter.";
-        findings.report(Mistake.REPEATED_JOB, "this cron job cannot claim its ticks and has no minimum hold, so each "
-                + "instance that finds the lock free runs it again", remedy);
+        findings.report(Mistake.REPEATED_JOB, schedule.hasCron(), "this cron job cannot claim its ticks and has no "
+                + "minimum hold, so each instance that finds the lock free runs it again", remedy);
     }
 
     /** A hold that equals the period already skips the next run, because the lock is acquired after the trigger. */

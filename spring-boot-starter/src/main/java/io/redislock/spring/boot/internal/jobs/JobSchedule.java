@@ -41,6 +41,8 @@ public final class JobSchedule {
     private boolean unreadable;
     /** Whether a cron is a SpEL expression that shows no way to disable it. */
     private boolean computesCron;
+    /** Whether a cron is a SpEL expression that chooses between a schedule and none. */
+    private boolean maySwitchCronOn;
 
     public JobSchedule(Method method, UnaryOperator<String> placeholders) {
         for (Scheduled trigger : getMergedRepeatableAnnotations(method, Scheduled.class, Schedules.class)) {
@@ -58,7 +60,9 @@ public final class JobSchedule {
 
     private void add(Scheduled trigger, UnaryOperator<String> placeholders) {
         String cron = placeholders.apply(trigger.cron());
-        computesCron |= cron.contains("#{") && !cron.contains("'-'") && !cron.contains("CRON_DISABLED");
+        boolean mayBeDisabled = cron.contains("'-'") || cron.contains("CRON_DISABLED");
+        computesCron |= cron.contains("#{") && !mayBeDisabled;
+        maySwitchCronOn |= cron.contains("#{") && mayBeDisabled && cron.contains("?");
         if (cron.isEmpty()) {
             drifts = true;
             String rate = trigger.fixedRate() > 0 ? Long.toString(trigger.fixedRate())
@@ -81,6 +85,10 @@ public final class JobSchedule {
 
     public boolean hasCron() {
         return computesCron || !crons.isEmpty();
+    }
+
+    boolean mayHaveCron() {
+        return maySwitchCronOn || hasCron();
     }
 
     boolean hasOnlyCrons() {
