@@ -42,9 +42,10 @@ public final class CallerLookup {
         return SubscriberChain.DOWNSTREAM.walkUntil(start, RequestListener.class::isInstance);
     }
 
-    /** Whether the application has started the call with {@code subscribe()}, and so does not wait for it. */
+    /** Whether the call was started with {@code subscribe()}, or as Spring's event listener, and so is not awaited. */
     public static boolean isJob(Object lastSubscriber) {
-        return lastSubscriber.getClass().getName().startsWith("reactor.core.publisher.Lambda");
+        String type = lastSubscriber.getClass().getName();
+        return type.startsWith("reactor.core.publisher.Lambda") || type.endsWith("$EventPublicationSubscriber");
     }
 
     private static boolean hasManyItems(Object subscriber) {

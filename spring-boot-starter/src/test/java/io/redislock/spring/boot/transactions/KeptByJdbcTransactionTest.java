@@ -18,6 +18,7 @@ import java.util.function.Consumer;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
+import org.springframework.context.event.EventListener;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
@@ -29,6 +30,7 @@ import org.springframework.transaction.support.TransactionSynchronizationManager
 import org.springframework.transaction.support.TransactionTemplate;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
 import reactor.core.scheduler.Schedulers;
 import reactor.util.function.Tuple2;
 import reactor.util.retry.Retry;
@@ -122,6 +124,56 @@ class KeptByJdbcTransactionTest {
         });
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"future", "sink", "listener", "listener's first call"})
+    void pipelineThatTheTransactionDoesNotBlockOnWaitsForItsCommit(String form) {
+        CompletableFuture<Integer> seen = new CompletableFuture<>();
+        Sinks.Many<Integer> sink = Sinks.many().unicast().onBackpressureBuffer();
+        Listener listener = new Listener();
+
+        Contexts.withDefaultDrain(RedisServer.shared()).withBean(Listener.class, () -> listener).run(context -> {
+            ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);
+            Mono<Integer> read = locks.withLockCallable(key, lock -> balance()).doOnNext(seen::complete);
+            Mono<Integer> job = form.endsWith("first call") ? read : locks.withLock(key + ":other", lock -> read);
+            Thread consumer = new Thread(() -> sink.asFlux().flatMap(item -> job).blockLast(Await.PATIENCE));
+            consumer.start();
+            Await.until("the consumer waits", () -> consumer.getState() == Thread.State.TIMED_WAITING);
+
+            transaction.executeWithoutResult(status -> {
+                BlockingLocks.of(locks).withLock(key, lock -> deposit());
+                switch (form) {
+                    case "future" -> job.toFuture();
+                    case "sink" -> sink.tryEmitNext(1);
+                    default -> context.publishEvent(new Deposited(job));
+                }
+                Await.until("the job waits or has run", () -> seen.isDone()
+                        || locks.inUse().waiting().stream().anyMatch(waiting -> waiting.key().equals(key)));
+            });
+            sink.tryEmitComplete();
+
+            assertThat(seen).succeedsWithin(Await.PATIENCE).isEqualTo(1);
+        });
+    }
+
+    @Test
+    void handleThatIsReleasedAfterTheCommitIsNotKept() {
+        run(locks -> {
+            RedisLock earlier = locks.acquireOrFail(key).block(Await.PATIENCE);
+            CompletableFuture<Integer> held = new CompletableFuture<>();
+
+            transaction.executeWithoutResult(status ->
+                    TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+                        @Override
+                        public void afterCommit() {
+                            earlier.release().block(Await.PATIENCE);
+                            held.complete(locks.holds().size());
+                        }
+                    }));
+
+            assertThat(held).isCompletedWithValue(0);
+        });
+    }
+
     @Test
     void batchStepWithoutResourcesKeepsOnlyWhatItsOwnTransactionsLock() {
         TransactionTemplate step = new TransactionTemplate(new ResourcelessTransactionManager());
@@ -149,6 +201,17 @@ class KeptByJdbcTransactionTest {
     private void run(Consumer<ReactiveRedisLocks> test) {
         Contexts.withDefaultDrain(RedisServer.shared()).withBean(DataSourceTransactionManager.class, () -> manager)
                 .run(context -> test.accept(context.getBean(ReactiveRedisLocks.class)));
+    }
+
+    record Deposited(Mono<?> job) {
+    }
+
+    static class Listener {
+
+        @EventListener
+        Mono<Void> onDeposit(Deposited event) {
+            return event.job().then();
+        }
     }
 
     /** Like Spring Batch's manager of this name, it binds something under itself. */

@@ -7,6 +7,7 @@ import io.redislock.reactor.internal.thread.CallingThread;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.CallerLookup;
 import io.redislock.reactor.internal.work.LockProtectingWork;
+import io.redislock.reactor.internal.work.WorkScope;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -30,14 +31,18 @@ import reactor.util.context.ContextView;
  */
 public final class BlockingTransactionLocks implements TransactionSynchronization, PriorityOrdered {
 
+    private static final String REACTOR = "reactor.core.publisher.";
     /** Spring hides the callbacks of a suspended transaction, so these form a chain of their own. */
     private static final ThreadLocal<@Nullable BlockingTransactionLocks> INNERMOST = new ThreadLocal<>();
-    /** A retry, a chain of handles and a call for several keys make only their first call on the waiting thread. */
-    private static final Map<Object, Owners> BY_LAST_SUBSCRIBER = new ConcurrentHashMap<>();
+    /**
+     * A retry, a chain of handles and a call for several keys make only their first call on the transaction's thread.
+     * A key is the last subscriber of a pipeline that this thread blocks on, or else the scope of a single call.
+     */
+    private static final Map<Object, Owners> BY_CALLER = new ConcurrentHashMap<>();
 
     private final LeaseOwner owner = new LeaseOwner(null);
     private final @Nullable BlockingTransactionLocks outer;
-    private final List<Object> lastSubscribers = new ArrayList<>();
+    private final List<Object> callers = new ArrayList<>();
     private boolean suspended;
 
     private BlockingTransactionLocks(@Nullable BlockingTransactionLocks outer) {
@@ -46,11 +51,13 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
 
     public static Owners find(ContextView context, Object subscriber, String key) {
         boolean keeps = canWrite() && !CallContext.isForPipeline(context);
-        if (!keeps && INNERMOST.get() == null && BY_LAST_SUBSCRIBER.isEmpty()) {
+        if (!keeps && INNERMOST.get() == null && BY_CALLER.isEmpty()) {
             return Owners.NONE;
         }
         Object last = CallerLookup.findLast(context, subscriber);
-        Owners known = CallerLookup.isJob(last) ? Owners.NONE : BY_LAST_SUBSCRIBER.get(last);
+        WorkScope call = CallContext.of(context).acquiringScope();
+        Owners known = CallerLookup.isJob(last) ? Owners.NONE
+                : BY_CALLER.get(call != null && BY_CALLER.containsKey(call) ? call : last);
         if (known != null && (!keeps || known.firstKeeps() || known == Owners.NONE)) {
             return known;
         }
@@ -61,10 +68,20 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
         Owners found = new Owners(Stream.iterate(innermost, Objects::nonNull, inner -> inner.outer)
                 .map(transaction -> transaction.owner).toList(), keeps);
         if (innermost != null && !CallingThread.awaits(context)) {
-            innermost.lastSubscribers.add(last);
-            BY_LAST_SUBSCRIBER.put(last, found);
+            Object caller = isBlockingOn(last) ? last : call;
+            if (caller != null) {
+                innermost.callers.add(caller);
+                BY_CALLER.put(caller, found);
+            }
         }
         return found;
+    }
+
+    /** The subscriber alone could be another thread's, to which this one emits through a sink. */
+    private static boolean isBlockingOn(Object last) {
+        return last.getClass().getName().startsWith(REACTOR + "Blocking") && StackWalker.getInstance().walk(frames ->
+                frames.anyMatch(frame -> frame.getClassName().startsWith(REACTOR)
+                        && frame.getMethodName().startsWith("block")));
     }
 
     /** The snapshot may be older than the lock. {@code SERIALIZABLE} fails instead, if all writers use it. */
@@ -77,7 +94,14 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
     }
 
     public static @Nullable LeaseOwner findKeeping() {
-        return canWrite() ? findOrAdd().owner : null;
+        return canWrite() && !isAfterCommit() ? findOrAdd().owner : null;
+    }
+
+    /** Spring shows a transaction as active in these callbacks. One that they begin has a frame of its own. */
+    private static boolean isAfterCommit() {
+        return StackWalker.getInstance().walk(frames -> frames
+                .filter(frame -> frame.getClassName().startsWith("org.springframework.transaction.")).limit(1)
+                .anyMatch(frame -> frame.getMethodName().equals("invokeAfterCommit")));
     }
 
     /** Returns the locks that this thread's current transaction keeps. */
@@ -142,7 +166,7 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
         if (INNERMOST.get() == this) {
             INNERMOST.set(outer);
         }
-        lastSubscribers.forEach(BY_LAST_SUBSCRIBER::remove);
+        callers.forEach(BY_CALLER::remove);
         afterCommit();
     }
 }
