@@ -109,6 +109,22 @@ internal class KeptByTransactionTest {
         Await.until("no key is left") { locks.holds().isEmpty() }
     }
 
+    @ParameterizedTest
+    @EnumSource(names = ["METHOD", "STREAM", "OPERATOR"])
+    fun cancelLeavesNoKeyIfSpringNeverRollsBackTheSuspendedTransaction(form: Form) = LedgerApplication.run {
+        val hanging = object : TransactionSynchronization {
+            override fun beforeCompletion() = Mono.never<Void>()
+        }
+        val begun = CompletableFuture<Unit>()
+        val inner = register(hanging).then(Mono.never<Int>().doOnSubscribe { begun.complete(Unit) })
+
+        val call = Ledger().start(form.around(this, locked().then(requiresNew.mono(inner))))
+        assertThat(begun).succeedsWithin(Await.PATIENCE)
+        call.cancel(false)
+
+        Await.until("no key is left") { locks.holds().isEmpty() }
+    }
+
     @Test
     fun handleThatIsReleasedInsideIsKept() = LedgerApplication.run {
         val call = locks.acquireOrFail(KEY).flatMap { required.mono(it.release().then(held())) }

@@ -76,6 +76,7 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
         private final MethodInvocation invocation;
         private volatile boolean proceeded;
         private volatile boolean returned;
+        private volatile boolean outermost;
         /** Stays null until the transaction starts under a lock, because only then is the body wrapped. */
         private volatile @Nullable ReactiveResultType resultTypeUnderLock;
 
@@ -100,6 +101,7 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
                 ContextView context) {
             WorkScope scope = CallContext.of(context).inheritedOrThreadScope();
             if (scope == null) {
+                outermost = CommitCheck.isOutsideTransactions(context);
                 return transaction;
             }
             resultTypeUnderLock = type;
@@ -126,7 +128,8 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
             state.onProceed();
             ReactiveResultType type = state.resultTypeUnderLock;
             if (type == null) {
-                return state.returned ? CommitCheck.registerAfter(invocation.proceed()) : invocation.proceed();
+                return state.returned ? CommitCheck.registerAfter(invocation.proceed(), state.outermost)
+                        : invocation.proceed();
             }
             Flux<Object> body = Flux.defer(() ->
                     ContextAndCancellationBridge.proceedWithBridge(invocation, rest -> proceedAsPublisher(rest, type)));

@@ -34,7 +34,8 @@ final class LockHoldingTransactionalOperator implements TransactionalOperator {
         return Flux.deferContextual(context -> {
             WorkScope scope = CallContext.of(context).inheritedOrThreadScope();
             return scope == null
-                    ? delegate.execute(status -> CommitCheck.registerAfter(action.doInTransaction(status)))
+                    ? delegate.execute(status -> CommitCheck.registerAfter(action.doInTransaction(status),
+                            CommitCheck.isOutsideTransactions(context)))
                     : executeUnderLock(action, scope);
         });
     }

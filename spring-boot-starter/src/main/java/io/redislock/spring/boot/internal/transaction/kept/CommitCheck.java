@@ -39,13 +39,32 @@ public final class CommitCheck implements TransactionSynchronization {
         }
     }
 
-    /** Wraps a body outside any lock. A {@code Flow} stays as it is, because a conversion would change its demand. */
+    /**
+     * Wraps a body outside any lock. A {@code Flow} stays as it is, because a conversion would change its demand.
+     *
+     * @param outermost what {@link #isOutsideTransactions} says of its caller. A cancel then ends all transactions.
+     */
     @SuppressWarnings("unchecked")
-    public static <B extends @Nullable Object> B registerAfter(B body) {
-        return (B) (body instanceof Mono<?> mono
-                ? Mono.deferContextual(context -> mono.doOnTerminate(() -> registerIfKeeping(context)))
-                : body instanceof Flux<?> flux
-                        ? Flux.deferContextual(context -> flux.doOnTerminate(() -> registerIfKeeping(context))) : body);
+    public static <B extends @Nullable Object> B registerAfter(B body, boolean outermost) {
+        if (body instanceof Mono<?> mono) {
+            return (B) Mono.deferContextual(context -> mono.doOnTerminate(() -> registerIfKeeping(context))
+                    .doOnCancel(() -> onCancel(context, outermost)));
+        }
+        if (body instanceof Flux<?> flux) {
+            return (B) Flux.deferContextual(context -> flux.doOnTerminate(() -> registerIfKeeping(context))
+                    .doOnCancel(() -> onCancel(context, outermost)));
+        }
+        return body;
+    }
+
+    public static boolean isOutsideTransactions(ContextView caller) {
+        return !caller.hasKey(TransactionContext.class);
+    }
+
+    private static void onCancel(ContextView body, boolean outermost) {
+        if (outermost) {
+            body.<TransactionContext>getOrEmpty(TransactionContext.class).ifPresent(ReactiveTransactionLocks::abandon);
+        }
     }
 
     private static void registerIfKeeping(ContextView body) {

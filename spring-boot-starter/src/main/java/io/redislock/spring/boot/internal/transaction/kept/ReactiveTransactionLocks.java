@@ -28,7 +28,8 @@ import reactor.util.context.ContextView;
  * <li>A rollback may hang. The locks are released after a moment all the same, and nothing can commit afterwards.
  * <li>There is no report if the transaction is cancelled while it is suspended, or a callback before its commit fails
  *     with a checked exception. A timer therefore looks whether R2DBC's manager has let go of the connection.
- * <li>The rollback of a suspended transaction takes the callbacks of the inner one, which may be committing.
+ * <li>The rollback of a suspended transaction takes the callbacks of the inner one, which may be committing. It can
+ *     also fail before it lets go of the connection, so the cancel of the outermost body counts as a report too.
  * </ul>
  */
 public final class ReactiveTransactionLocks implements TransactionSynchronization, PriorityOrdered {
@@ -37,10 +38,10 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
     private static final Duration LIMIT_OF_OTHER_MANAGERS = Duration.ofHours(1);
 
     /**
-     * The owners of a context's transactions, innermost first, because Spring hides the callbacks of a suspended one.
+     * The locks of a context's transactions, innermost first, because Spring hides the callbacks of a suspended one.
      * As a resource, it follows that context into a fork and a loan.
      */
-    private record Opened(List<LeaseOwner> owners) {
+    private record Opened(List<ReactiveTransactionLocks> transactions) {
     }
 
     final CommitCheck check = new CommitCheck(this::failIfLost);
@@ -59,8 +60,8 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
         if (keeping != null) {
             BlockingTransactionLocks.refuseSnapshot(transaction.getCurrentTransactionIsolationLevel(), key);
         }
-        return new Owners(Stream.concat(Stream.ofNullable(keeping), openOwners(transaction)).distinct().toList(),
-                keeping != null);
+        return new Owners(Stream.concat(Stream.ofNullable(keeping), openIn(transaction).map(open -> open.owner))
+                .distinct().toList(), keeping != null);
     }
 
     public static @Nullable LeaseOwner findKeeping(ContextView context) {
@@ -77,7 +78,7 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
                 callbacks.add(found);
                 callbacks.add(found.check);
                 transaction.getResources().put(Opened.class,
-                        new Opened(Stream.concat(Stream.of(found.owner), openOwners(transaction)).toList()));
+                        new Opened(Stream.concat(Stream.of(found), openIn(transaction)).toList()));
                 found.watchConnection(transaction);
             }
             return found.owner;
@@ -92,9 +93,13 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
         return transaction.getResources().containsKey(Opened.class);
     }
 
-    private static Stream<LeaseOwner> openOwners(TransactionContext transaction) {
+    static void abandon(TransactionContext transaction) {
+        openIn(transaction).forEach(ReactiveTransactionLocks::endSoonUnlessCommitting);
+    }
+
+    private static Stream<ReactiveTransactionLocks> openIn(TransactionContext transaction) {
         return transaction.getResources().get(Opened.class) instanceof Opened opened
-                ? opened.owners.stream().filter(one -> !one.hasEnded()) : Stream.empty();
+                ? opened.transactions.stream().filter(one -> !one.owner.hasEnded()) : Stream.empty();
     }
 
     private void watchConnection(TransactionContext transaction) {
@@ -111,6 +116,12 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
 
     private void endAfter(Mono<?> signal) {
         timers.add(signal.flatMap(due -> afterCommit()).subscribe());
+    }
+
+    private void endSoonUnlessCommitting() {
+        if (!committing) {
+            endAfter(moment().filter(tick -> !committing));
+        }
     }
 
     private Mono<Void> failIfLost() {
@@ -133,9 +144,7 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
     @Override
     public Mono<Void> beforeCompletion() {
         completionsBegun.incrementAndGet();
-        if (!committing) {
-            endAfter(moment().filter(tick -> !committing));
-        }
+        endSoonUnlessCommitting();
         return Mono.empty();
     }
 
