@@ -78,6 +78,9 @@ final class KeptKey {
         handler = returnedBy;
         if (keep(lock, turn -> false)) {
             Turn turn = new Turn(this, lock.options().isReadLock(), false);
+            if (returnedBy != null) {
+                turn.stopMinimumHold(); // The body belongs to the call, whose hold bars only others.
+            }
             synchronized (this) {
                 running.add(turn);
             }

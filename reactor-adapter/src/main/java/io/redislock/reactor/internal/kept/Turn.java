@@ -41,7 +41,7 @@ public final class Turn implements Disposable {
     }
 
     public void leave(Duration minimumHold, TimeSource time) {
-        if (minimumHold.isZero() || key.ended) {
+        if (minimumHold.isZero() || minimumHolds.isDisposed() || key.ended) {
             dispose();
         } else {
             minimumHolds.add(time.schedule(this::dispose, minimumHold));

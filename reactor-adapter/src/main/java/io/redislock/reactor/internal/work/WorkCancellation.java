@@ -13,12 +13,13 @@ import reactor.core.publisher.Sinks;
  */
 final class WorkCancellation {
 
-    /** These transactions wait for finishing work, but are not in its Reactor context. */
+    /** The transactions that wait for finishing work, but are not in its Reactor context. */
     volatile List<WorkTracker> transactionTrackers = List.of();
     /** Whether the call was made by a clean-up of the enclosing work. */
     volatile boolean startedByCleanUp;
-    /** These say whether a disconnect from a GET, or a drain, waits for the work. */
+    /** Whether the call skips a busy key, so that a disconnect from a GET does not wait for its work. */
     volatile boolean skipsIfBusy;
+    /** Whether the work is a stream that gets only the short part of a default drain. */
     volatile boolean possiblyEndless;
     volatile boolean overdue;
 

@@ -41,7 +41,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
     private final CoreSubscriber<? super T> actual;
     private final Function<? super L, ? extends Publisher<? extends T>> work;
     private final boolean singleValued;
-    /** Also true for a suspending method, whose value does not end its work. */
+    /** Whether the work has one result. So has a suspending method, although its value does not end its work. */
     private final boolean singleResult;
     private final LockOptions options;
     private final WorkScope scope;

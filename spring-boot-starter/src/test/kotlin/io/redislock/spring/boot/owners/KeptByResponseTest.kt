@@ -23,6 +23,7 @@ import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.TestInstance
 import org.junit.jupiter.api.io.TempDir
 import org.junit.jupiter.params.ParameterizedTest
+import org.junit.jupiter.params.provider.CsvSource
 import org.junit.jupiter.params.provider.ValueSource
 import org.reactivestreams.Publisher
 import org.springframework.context.annotation.AnnotatedBeanDefinitionReader
@@ -45,6 +46,9 @@ internal open class KeptByResponseTest {
         @Locked("#a0", skipIfBusy = true)
         open fun download(id: String, file: Path): Mono<ServerResponse> =
             ServerResponse.ok().bodyValue(FileSystemResource(file))
+
+        @Locked("#a0", atLeast = "1m")
+        open fun limited(id: String, body: Mono<String>): Mono<ServerResponse> = ServerResponse.ok().body(body)
 
         @Locked("#a0")
         open fun starting(id: String, job: (ContextView) -> Unit, body: Flux<String>): Mono<ServerResponse> =
@@ -96,29 +100,36 @@ internal open class KeptByResponseTest {
     @AfterAll
     fun close() = application.close()
 
-    @Test
-    fun requestsThatTakeFilesOfAServiceInOppositeOrdersDoNotDeadlock(@TempDir folder: Path) {
+    @ParameterizedTest
+    @ValueSource(booleans = [false, true])
+    fun requestsThatTakeFilesOfAServiceInOppositeOrdersDoNotDeadlock(inEntity: Boolean, @TempDir folder: Path) {
         val keys = List(2) { newKey() }
         val haveFile = List(2) { CompletableFuture<Unit>() }
 
         val responses = List(2) { index ->
             val both = Mono.fromFuture(haveFile[1 - index]).doOnSubscribe { haveFile[index].complete(Unit) }
             val write = locks.withLock(keys[1 - index]) { Mono.just("written") }
-            send(reports.file(keys[index], folder).then(both).then(write).flatMap(ServerResponse.ok()::bodyValue))
+            val file = if (inEntity) reports.fileEntity(keys[index], folder) else reports.file(keys[index], folder)
+            send(file.then(both).then(write).flatMap(ServerResponse.ok()::bodyValue))
         }
 
         assertThat(responses.map { it.get().body() }).containsOnly("written")
     }
 
     @ParameterizedTest
-    @ValueSource(strings = ["text/event-stream", "application/octet-stream"])
-    fun fileOfAServiceIsKeptForAnyStreamButOneOfEvents(type: String, @TempDir folder: Path) {
+    @CsvSource(
+        "text/event-stream, text/event-stream, 0",
+        "text/event-stream, */*, 1",
+        "application/octet-stream, */*, 1",
+        "application/x-ndjson, application/x-ndjson, 1",
+    )
+    fun fileOfAServiceIsKeptUnlessEventsWereAskedFor(type: String, accept: String, kept: Int, @TempDir folder: Path) {
         val held = Mono.delay(Duration.ofMillis(200)).map { "held ${locks.holds().size}" }
         val stream = ServerResponse.ok().header("Content-Type", type).body(Flux.just("first").concatWith(held))
 
-        val response = send(reports.file(newKey(), folder).then(stream))
+        val response = send(reports.file(newKey(), folder).then(stream), accept)
 
-        assertThat(response.get().body()).contains(if ("event" in type) "held 0" else "held 1")
+        assertThat(response.get().body()).contains("held $kept")
     }
 
     @ParameterizedTest
@@ -130,6 +141,15 @@ internal open class KeptByResponseTest {
         val response = send(handlers.withBody(key) { call.contextWrite(it).run { if (single) this else flux() } })
 
         assertThat(response.get().body()).isEqualTo("in")
+    }
+
+    @Test
+    fun minimumHoldOfAHandlerBarsOthersButNotItsBody() {
+        val key = newKey()
+        val call = locks.withLock(key, locks.defaults().waitAtMost(Duration.ofSeconds(2))) { Mono.just("in") }
+
+        assertThat(send(handlers.limited(key, call)).get().body()).isEqualTo("in")
+        assertThat(locks.acquire(key, locks.defaults().noWait()).block()).isNull()
     }
 
     @Test
@@ -189,10 +209,11 @@ internal open class KeptByResponseTest {
 
     private fun newKey() = UUID.randomUUID().toString()
 
-    private fun send(answer: Mono<ServerResponse>) = newKey().let { path ->
+    private fun send(answer: Mono<ServerResponse>, accept: String = "*/*") = newKey().let { path ->
         application.getBean(ReportRoutes::class.java).answers[path] = { answer }
         val port = application.environment.getRequiredProperty("local.server.port")
-        val request = HttpRequest.newBuilder(URI("http://127.0.0.1:$port/$path")).timeout(Await.PATIENCE).build()
+        val request = HttpRequest.newBuilder(URI("http://127.0.0.1:$port/$path")).timeout(Await.PATIENCE)
+            .header("Accept", accept).build()
         HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build().sendAsync(request, BodyHandlers.ofString())
     }
 }

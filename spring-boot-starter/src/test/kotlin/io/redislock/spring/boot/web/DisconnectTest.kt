@@ -12,6 +12,7 @@ import java.net.http.HttpClient
 import java.net.http.HttpRequest
 import java.net.http.HttpResponse
 import java.util.concurrent.CompletableFuture
+import java.util.concurrent.CopyOnWriteArrayList
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.AfterAll
 import org.junit.jupiter.api.AfterEach
@@ -31,6 +32,7 @@ import org.springframework.http.server.reactive.HttpHandlerDecoratorFactory
 import org.springframework.mock.http.server.reactive.MockServerHttpRequest
 import org.springframework.mock.http.server.reactive.MockServerHttpResponse
 import reactor.core.publisher.Flux
+import reactor.core.publisher.Hooks
 import reactor.netty.ByteBufFlux
 import reactor.netty.http.HttpProtocol
 
@@ -177,6 +179,7 @@ internal open class DisconnectTest {
             "POST /pay/annotatedBuffers", "POST /pay/stop", "POST /pay/stopUsingWhen", "POST /pay/stopAndAwait",
             "POST /pay/stopAnnotated", "POST /timeout/withLock", "POST /pay/fluxUsingWhen", "POST /pay/handle",
             "POST /pay/stopMonoUsingWhen", "POST /respond/stop", "GET /respond/skipIfBusy", "GET /quiet/annotated",
+            "GET /eventsInEntity/withLock",
         ],
     )
     fun otherWorkIsCancelledAtOnce(request: String) {
@@ -194,6 +197,23 @@ internal open class DisconnectTest {
         await(order.end)
         awaitRelease()
         assertThat(order.steps).containsExactly("charge")
+    }
+
+    @Test
+    fun multipartThatWasReadBeforeTheLockIsNotCutOff() {
+        val dropped = CopyOnWriteArrayList<Throwable>()
+        val body = "--b\r\nContent-Disposition: form-data; name=file; filename=a\r\n\r\ncontent\r\n--b--\r\n"
+        val headers = "Content-Type: multipart/form-data; boundary=b\r\nContent-Length: ${body.length}"
+        Hooks.onErrorDropped { dropped.add(it) }
+        try {
+            open("POST /upload/withLock", "$headers\r\nConnection: close", body).use {
+                assertThat(it.getInputStream().reader().readText()).endsWith("stored file")
+            }
+        } finally {
+            Hooks.resetOnErrorDropped()
+        }
+
+        assertThat(dropped).isEmpty()
     }
 
     @Test

@@ -44,6 +44,10 @@ internal open class Reports {
     @Locked("#id", readLock = true)
     open fun file(id: String, file: Path): Mono<Resource> = Mono.just(FileSystemResource(file))
 
+    @Locked("#id", readLock = true)
+    open fun fileEntity(id: String, file: Path): Mono<ResponseEntity<Resource>> =
+        Mono.just(ResponseEntity.ok(FileSystemResource(file)))
+
     @Locked("#id", suppressWarnings = ["late-body"])
     open fun early(id: String, body: Flux<String>): Mono<ServerResponse> =
         ServerResponse.ok().body(body, String::class.java)

@@ -18,6 +18,7 @@ import kotlinx.coroutines.reactor.mono
 import org.springframework.core.io.buffer.DataBuffer
 import org.springframework.core.io.buffer.DataBufferUtils.release
 import org.springframework.http.ResponseEntity
+import org.springframework.http.codec.multipart.Part
 import org.springframework.http.server.reactive.AbstractServerHttpRequest
 import org.springframework.http.server.reactive.ServerHttpRequest
 import org.springframework.http.server.reactive.ServerHttpRequestDecorator
@@ -28,6 +29,7 @@ import org.springframework.web.bind.annotation.ExceptionHandler
 import org.springframework.web.bind.annotation.PathVariable
 import org.springframework.web.bind.annotation.RequestBody
 import org.springframework.web.bind.annotation.RequestMapping
+import org.springframework.web.bind.annotation.RequestPart
 import org.springframework.web.bind.annotation.RestController
 import org.springframework.web.server.ServerWebExchange
 import org.springframework.web.server.WebFilter
@@ -168,6 +170,14 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
     @RequestMapping("/quiet/{form}/{id}", produces = ["text/event-stream"])
     fun quietEvents(@PathVariable("form") form: String, @PathVariable("id") id: String): Flux<String> =
         pay(form, id).thenMany(Flux.never())
+
+    @RequestMapping("/eventsInEntity/{form}/{id}", produces = ["text/event-stream"])
+    fun eventsInEntity(@PathVariable("form") form: String, @PathVariable("id") id: String) =
+        pay(form, id).map { ResponseEntity.ok(Flux.never<String>()) }
+
+    @RequestMapping("/upload/{form}/{id}")
+    fun upload(@PathVariable("form") form: String, @PathVariable("id") id: String, @RequestPart("file") file: Part) =
+        locked(form, id, Mono.just("stored ${file.name()}"))
 
     @RequestMapping("/replace/{form}/{id}")
     fun replace(

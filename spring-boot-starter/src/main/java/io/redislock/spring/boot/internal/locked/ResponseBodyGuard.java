@@ -38,15 +38,16 @@ import reactor.util.context.ContextView;
  * that shows only in the result draws a warning, because the work is done by then. So does a call outside a request,
  * which is how a test calls a handler.
  *
- * @param handler whether the result is the response. A service's file is only likely to become its body.
+ * @param handler whether the result is the response. A service's file, even in an entity, is only likely to become its
+ *     body.
  * @param alwaysLate whether the return type has a publisher nested in it. If not, each result is examined.
  */
 record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean handler) {
 
     private static final String HTTP_ENTITY = "org.springframework.http.HttpEntity";
     private static final String SERVER_RESPONSE = "org.springframework.web.reactive.function.server.ServerResponse";
-    private static final List<String> RESPONSES =
-            List.of(HTTP_ENTITY, SERVER_RESPONSE, "org.springframework.web.reactive.result.view.Rendering");
+    private static final String RENDERING = "org.springframework.web.reactive.result.view.Rendering";
+    private static final List<String> RESPONSES = List.of(HTTP_ENTITY, SERVER_RESPONSE, RENDERING);
     private static final List<String> RESOURCES = List.of(Resource.class.getName(), ResourceRegion.class.getName());
     private static final List<String> FILES = List.of(FileSystemResource.class.getName());
     private static final boolean HAS_WEB = ClassUtils.isPresent(HTTP_ENTITY, Locked.class.getClassLoader());
@@ -64,20 +65,21 @@ record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean handler)
         }
         boolean mapped = MergedAnnotations.from(method, MergedAnnotations.SearchStrategy.TYPE_HIERARCHY)
                 .isPresent("org.springframework.web.bind.annotation.RequestMapping");
-        boolean handler = mapped || LockedReturnTypeChecks.emitsAnyOf(method, RESPONSES);
+        boolean responds = mapped || LockedReturnTypeChecks.emitsAnyOf(method, RESPONSES);
         boolean onWebFlux = HAS_WEBFLUX && !isOfServletApplication(environment);
         if (LockedReturnTypeChecks.hasNestedPublisher(method)) {
-            if (!handler || !onWebFlux) {
+            if (!responds || !onWebFlux) {
                 findings.report(Mistake.LATE_BODY, "the publisher nested in its result runs later" + UNLOCKED, COLLECT);
             }
-            return new ResponseBodyGuard(findings, true, handler);
+            return new ResponseBodyGuard(findings, true, responds);
         }
-        if (handler && !onWebFlux && LockedReturnTypeChecks.mentionsAnyOf(method, FILES)) {
+        if (responds && !onWebFlux && LockedReturnTypeChecks.mentionsAnyOf(method, FILES)) {
             findings.report(Mistake.LATE_BODY, FILE + UNLOCKED, READ_FILE);
         }
         boolean mayBeLate = LockedReturnTypeChecks.emitsAnyOf(method, RESPONSES)
                 || LockedReturnTypeChecks.emitsAnyOf(method, RESOURCES)
                 || (mapped && LockedReturnTypeChecks.emitsUnknownType(method));
+        boolean handler = mapped || LockedReturnTypeChecks.emitsAnyOf(method, List.of(SERVER_RESPONSE, RENDERING));
         return HAS_WEB && mayBeLate ? new ResponseBodyGuard(findings, false, handler) : null;
     }
 
@@ -102,7 +104,7 @@ record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean handler)
         LeaseOwner response = LeaseOwner.responseOf(work);
         List<UndecoratedGrantedLock> grants = scope.ownGrants();
         if (request != null && response != null && !grants.isEmpty()) {
-            grants.forEach(grant -> response.adopt((KeepableLock) grant, scope, !handler));
+            grants.forEach(grant -> response.adopt((KeepableLock) grant, scope, !handler && !publisher));
             if (hasSingleValue(contentOf(result))) {
                 request.trackUntilCommit(scope, options);
             }

@@ -59,7 +59,10 @@ final class CutOffBody extends ChannelDuplexHandler {
 
     private void install() {
         if (request.isInboundCancelled()) {
-            plantError();
+            // While the request lasts, only a reader cancels the body, as Spring's does at the end of a multipart.
+            if (request.isDisposed()) {
+                plantError();
+            }
         } else if (!request.isInboundDisposed()) {
             request.addHandlerLast(CutOffBody.class.getName(), this);
         }

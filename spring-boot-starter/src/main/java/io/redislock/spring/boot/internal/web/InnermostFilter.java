@@ -2,6 +2,7 @@ package io.redislock.spring.boot.internal.web;
 
 import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.work.RequestWork;
+import java.util.Collection;
 import org.springframework.web.server.ServerWebExchange;
 import org.springframework.web.server.WebFilter;
 import org.springframework.web.server.WebFilterChain;
@@ -16,6 +17,7 @@ public final class InnermostFilter implements WebFilter {
     /** Spring Cloud Gateway runs the filters of a route inside its handler. */
     private static final String GATEWAY_ROUTE =
             "org.springframework.cloud.gateway.support.ServerWebExchangeUtils.gatewayRoute";
+    private static final String PRODUCES = "org.springframework.web.reactive.HandlerMapping.producibleMediaTypes";
 
     @Override
     public Mono<Void> filter(ServerWebExchange exchange, WebFilterChain chain) {
@@ -25,12 +27,18 @@ public final class InnermostFilter implements WebFilter {
             if (request == null || response == null) {
                 return chain.filter(exchange);
             }
-            request.setHandlerCheck(() -> exchange.getAttribute(GATEWAY_ROUTE) == null);
+            request.setHandlerCheck(() -> exchange.getAttribute(GATEWAY_ROUTE) == null && !producesEvents(exchange));
             return chain.filter(exchange).switchIfEmpty(Mono.defer(() -> {
                 request.setHandlerCheck(() -> false);
                 // A filter may have taken the body, to write it after the chain.
                 return exchange.getResponse().isCommitted() ? response.release() : Mono.empty();
             }));
         });
+    }
+
+    /** A handler that locks before it returns its events has not given the response their type yet. */
+    private static boolean producesEvents(ServerWebExchange exchange) {
+        return exchange.getAttributes().get(PRODUCES) instanceof Collection<?> types && !types.isEmpty()
+                && types.stream().map(Object::toString).allMatch(RequestSubscriber::isOfEvents);
     }
 }

@@ -21,8 +21,9 @@ import reactor.util.context.Context;
 final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, RequestListener {
 
     private final CoreSubscriber<? super Void> server;
-    private final @Nullable ServerHttpRequest nettyRequest;
+    private final ServerHttpRequest request;
     private final ServerHttpResponse response;
+    private final boolean onNetty;
     private final DroppedBody responseBody = new DroppedBody();
     private final RequestWork work;
     private final LeaseOwner locks = new LeaseOwner(this::abort);
@@ -32,11 +33,11 @@ final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, Req
     private volatile boolean over;
     private volatile boolean hasLateBuffers;
 
-    /** @param nettyRequest {@code null} on other servers */
-    RequestSubscriber(CoreSubscriber<? super Void> server, @Nullable ServerHttpRequest nettyRequest,
-            ServerHttpResponse response, RequestWork work) {
+    RequestSubscriber(CoreSubscriber<? super Void> server, ServerHttpRequest request, ServerHttpResponse response,
+            RequestWork work, boolean onNetty) {
         this.server = server;
-        this.nettyRequest = nettyRequest;
+        this.request = request;
+        this.onNetty = onNetty;
         this.response = response;
         this.work = work;
         this.context = work.addToContext(server.currentContext()).put(LeaseOwner.class, locks);
@@ -65,12 +66,15 @@ final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, Req
     /** A quiet stream of events has not committed its response yet. */
     private boolean isStreaming() {
         return response.isCommitted() || isOfEvents(response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE))
-                || nettyRequest != null && isOfEvents(nettyRequest.getHeaders().getFirst(HttpHeaders.ACCEPT));
+                || isOfEvents(request.getHeaders().getFirst(HttpHeaders.ACCEPT));
     }
 
-    private static boolean isOfEvents(@Nullable String type) {
-        return type != null && (type.startsWith(MediaType.TEXT_EVENT_STREAM_VALUE)
-                || type.startsWith(MediaType.APPLICATION_NDJSON_VALUE));
+    static boolean isOfEvents(@Nullable String type) {
+        return isOfServerSentEvents(type) || type != null && type.startsWith(MediaType.APPLICATION_NDJSON_VALUE);
+    }
+
+    private static boolean isOfServerSentEvents(@Nullable String type) {
+        return type != null && type.startsWith(MediaType.TEXT_EVENT_STREAM_VALUE);
     }
 
     /**
@@ -148,18 +152,22 @@ final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, Req
 
     @Override
     public void onFirstLockCall() {
-        if (nettyRequest != null) {
-            CutOffBody.protect(nettyRequest);
+        if (onNetty) {
+            CutOffBody.protect(request);
         }
         if (over) {
             cleanUp(loss -> { });
         }
     }
 
-    /** Any body may be read from a service's file, but a stream of events would keep that file's lock for ever. */
+    /**
+     * Any body may be read from a service's file, but server-sent events would keep that file's lock for ever. The
+     * response's type alone does not show them, because Spring 6 gives that type to any stream of buffers.
+     */
     Mono<Void> onCommit() {
         if (work.hasCalledLock() && response.getHeaders().getFirst(HttpHeaders.ACCEPT_RANGES) == null
-                && isOfEvents(response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE))) {
+                && isOfServerSentEvents(response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE))
+                && isOfServerSentEvents(request.getHeaders().getFirst(HttpHeaders.ACCEPT))) {
             locks.giveUpTentativeLeases();
         }
         return responseBody;

@@ -39,7 +39,7 @@ public final class RequestWorkHandler implements HttpHandler {
         return new MonoOperator<Void, Void>(delegate.handle(request, response)) {
             @Override
             public void subscribe(CoreSubscriber<? super Void> server) {
-                RequestSubscriber subscriber = new RequestSubscriber(server, onNetty ? request : null, response, work);
+                RequestSubscriber subscriber = new RequestSubscriber(server, request, response, work, onNetty);
                 response.beforeCommit(subscriber::onCommit);
                 work.setListener(subscriber);
                 source.subscribe(subscriber);
