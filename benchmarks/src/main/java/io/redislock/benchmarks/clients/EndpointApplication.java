@@ -26,9 +26,7 @@ public class EndpointApplication {
     record RedissonClients(LockClient reduced, LockClient defaults) {
     }
 
-    /** The body of every small response. */
-    public static final String VALUE = "in stock";
-
+    private static final String VALUE = "in stock";
     private static final String KEY = "benchmark:stock";
     private static final List<Item> ITEMS = IntStream.range(0, 1_000)
             .mapToObj(i -> new Item(i, "Item " + i, "The description of item " + i, i * 1.07, i % 50, i % 50 > 0))

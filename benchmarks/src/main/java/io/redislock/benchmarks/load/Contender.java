@@ -15,6 +15,7 @@ import io.redislock.benchmarks.clients.EndpointApplication;
 import io.redislock.benchmarks.clients.LockClient;
 import io.redislock.benchmarks.clients.LockLibrary;
 import io.redislock.benchmarks.clients.LockedApplication;
+import io.redislock.benchmarks.clients.TransactionalApplication;
 import reactor.core.publisher.Mono;
 
 /**
@@ -27,6 +28,8 @@ final class Contender {
     private final PrintStream answers;
     private final Map<LockLibrary, LockClient> clients = new EnumMap<>(LockLibrary.class);
     private LockedApplication application;
+    private TransactionalApplication transactions;
+    private int port;
     private CounterLoad counter;
 
     private Contender(String uri, PrintStream answers) {
@@ -81,13 +84,16 @@ final class Contender {
             }
             case "mix" -> answer("mixed " + new MixedLoad(client, counter())
                     .runBeside(Job.valueOf(words[2]), Double.parseDouble(words[3])).format());
-            case "serve" -> answer("serving "
-                    + EndpointApplication.start(uri, client, client(LockLibrary.REDISSON_DEFAULT)));
+            case "serve" -> answer("serving " + serve());
             case "call" -> answer("rate " + calls(client, library, Integer.parseInt(words[2]),
                     Boolean.parseBoolean(words[3]), Double.parseDouble(words[4])));
             case "block" -> answer("rate " + ThreadLoad.perSecond((BlockingClient) client, library,
                     Integer.parseInt(words[2]), Integer.parseInt(words[3]), Double.parseDouble(words[4])));
             case "annotated" -> answer("rate " + annotated(Integer.parseInt(words[2]), Double.parseDouble(words[3])));
+            case "transactional" -> answer("rate "
+                    + transactional(Integer.parseInt(words[2]), Double.parseDouble(words[3])));
+            case "get" -> answer("rate "
+                    + requests(words[2], Integer.parseInt(words[3]), words[4], Double.parseDouble(words[5])));
             case "wait" -> waitFor(client, words[2]);
             case "hold" -> answer("bytes " + LockFootprint.held(client, library, Integer.parseInt(words[2])));
             case "queue" -> answer("bytes " + LockFootprint.waiting(
@@ -132,6 +138,26 @@ final class Contender {
             application = LockedApplication.start(uri).getBean(LockedApplication.class);
         }
         return CycleLoad.perSecond("", application::charge, callers, callers, seconds);
+    }
+
+    private double transactional(int callers, double seconds) {
+        if (transactions == null) {
+            transactions = TransactionalApplication.start(uri).getBean(TransactionalApplication.class);
+        }
+        return CycleLoad.perSecond("", transactions::book, callers, callers, seconds);
+    }
+
+    private int serve() {
+        if (port == 0) {
+            port = EndpointApplication.start(uri, client(LockLibrary.REDISSON), client(LockLibrary.REDISSON_DEFAULT));
+        }
+        return port;
+    }
+
+    private double requests(String route, int connections, String ending, double seconds) {
+        try (HttpLoad load = new HttpLoad(serve(), connections, ending)) {
+            return load.perSecond(route, seconds);
+        }
     }
 
     private void waitFor(LockClient client, String key) {

@@ -61,8 +61,10 @@ final class AnnotationSuite implements Suite {
             if (!Files.isRegularFile(release.starter())) {
                 throw new UsageException("annotation with --release needs " + release.starter());
             }
-            Setting setting = Setting.inFlight(IN_FLIGHT).circumstance("@Locked, defaults");
-            BesideRelease.measure(name(), bench, release, List.of(Workload.annotated(setting, IN_FLIGHT)));
+            Setting setting = Setting.inFlight(IN_FLIGHT);
+            BesideRelease.measure(name(), bench, release, List.of(
+                    Workload.annotated(setting.circumstance("@Locked, defaults"), IN_FLIGHT),
+                    Workload.transactional(setting.circumstance("withLock inside a transaction"), IN_FLIGHT)));
             return;
         }
         try (LockClient bare = LIBRARY.open(bench.redis());

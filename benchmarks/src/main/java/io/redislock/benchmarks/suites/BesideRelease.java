@@ -35,6 +35,15 @@ final class BesideRelease {
         static Workload annotated(Setting setting, int callers) {
             return new Workload(setting, "annotated " + LockLibrary.REACTIVE_REDIS_LOCK + " " + callers, 20);
         }
+
+        static Workload transactional(Setting setting, int callers) {
+            return new Workload(setting, "transactional " + LockLibrary.REACTIVE_REDIS_LOCK + " " + callers, 8);
+        }
+
+        static Workload requests(Setting setting, String route, int connections, String ending) {
+            return new Workload(setting,
+                    String.join(" ", "get", LockLibrary.REDISSON.name(), route, "" + connections, ending), 12);
+        }
     }
 
     private record Round(double ours, double released) {

@@ -1,7 +1,7 @@
 package io.redislock.benchmarks.suites;
 
-import io.redislock.benchmarks.clients.EndpointApplication;
 import io.redislock.benchmarks.clients.LockLibrary;
+import io.redislock.benchmarks.clients.Release;
 import io.redislock.benchmarks.load.ContenderProcess;
 import io.redislock.benchmarks.load.HttpLoad;
 import io.redislock.benchmarks.load.Rounds;
@@ -9,6 +9,7 @@ import io.redislock.benchmarks.results.Results;
 import io.redislock.benchmarks.results.Row;
 import io.redislock.benchmarks.results.Samples;
 import io.redislock.benchmarks.results.Setting;
+import io.redislock.benchmarks.suites.BesideRelease.Workload;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
@@ -23,7 +24,7 @@ record EndpointSuite(String name, String description, String path, int connectio
 
     static final Suite SMALL = new EndpointSuite("endpoint",
             "a WebFlux endpoint over HTTP, unlocked, with @Locked and with Redisson: requests per second, latency",
-            "", 64, EndpointApplication.VALUE);
+            "", 64, "stock");
     static final Suite JSON = new EndpointSuite("json", "the same for an endpoint that returns 1,000 records as JSON",
             "json/", 16, "}]");
 
@@ -38,6 +39,13 @@ record EndpointSuite(String name, String description, String path, int connectio
 
     @Override
     public void run(Bench bench) {
+        Release release = bench.release();
+        if (release != null) {
+            BesideRelease.measure(name, bench, release, ROUTES.stream().limit(2).map(route -> Workload
+                    .requests(Setting.inFlight(connections).circumstance(route), path + route, connections, ending))
+                    .toList());
+            return;
+        }
         // Half of the time warms up, a quarter finds the rates, and a quarter the latencies.
         double turn = bench.turnSeconds(4 * ROUTES.size());
         try (ContenderProcess service = ContenderProcess.start(bench.uri(), "512m")) {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.micrometer.core.instrument.Meter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.redislock.benchmarks.clients.LockedApplication;
+import io.redislock.benchmarks.clients.TransactionalApplication;
 import io.redislock.benchmarks.results.Results;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
@@ -34,6 +35,13 @@ class AnnotationSuiteTest {
         assertThat(meters(AnnotationSuite.NO_COMMANDS)).contains("redislock.lease").doesNotContain("lettuce SET");
         assertThat(meters(AnnotationSuite.NO_LOCKS, AnnotationSuite.NO_LETTUCE)).contains("redislock.acquire")
                 .noneMatch(name -> name.startsWith("lettuce") || name.equals("redislock.lease"));
+    }
+
+    @Test
+    void theTransactionalApplicationLocks() {
+        try (ConfigurableApplicationContext application = TransactionalApplication.start(redis.uri())) {
+            assertThat(application.getBean(TransactionalApplication.class).book("7").block(Await.PATIENCE)).isTrue();
+        }
     }
 
     private List<String> meters(String... properties) {
