@@ -303,6 +303,15 @@ internal open class DisconnectTest {
     }
 
     @Test
+    fun cutOffBodyIsAnErrorForASecondReader() {
+        leave("POST /reread/withLock", "Content-Length: 8", "a\nb\n")
+
+        finish()
+
+        assertThat(order.steps).containsExactly("failed", "handled AbortedException")
+    }
+
+    @Test
     fun bodyThatFollowsAnInterimResponseIsRead() {
         order.proceed.complete(Unit)
 

@@ -205,10 +205,15 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
     @RequestMapping("/detached/{form}/{id}")
     fun lockAfterAnswering(@PathVariable("id") id: String, request: ServerHttpRequest) = Mono.deferContextual {
         val order = Order.of(id)
-        order.pause().then(locks.withLock(id) { request.body.count() }).flatMap { count -> order.step("$count parts") }
-            .onErrorResume { _ -> order.step("failed") }.contextWrite(it).subscribe()
+        val read = request.body.count().flatMap { count -> order.step("$count parts") }
+            .onErrorResume { _ -> order.step("failed") }
+        order.pause().then(locks.withLock(id) { _ -> read }).contextWrite(it).subscribe()
         Mono.just("accepted")
     }
+
+    @RequestMapping("/reread/{form}/{id}")
+    fun readAgain(@PathVariable("form") form: String, @PathVariable("id") id: String, request: ServerHttpRequest) =
+        request.body.map { release(it) }.next().then(Mono.defer { replace(form, id, request.body.map { "part" }) })
 
     @RequestMapping("/describe/{form}/{id}")
     fun describe(request: ServerHttpRequest, exchange: ServerWebExchange, @RequestBody body: String): String {

@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.internal.web;
 
+import io.netty.channel.Channel;
 import io.netty.channel.ChannelDuplexHandler;
 import io.netty.channel.ChannelHandlerContext;
 import io.netty.channel.ChannelPromise;
@@ -48,8 +49,10 @@ final class CutOffBody extends ChannelDuplexHandler {
         if (hasBody(request) && canProtect(request) && ServerHttpRequestDecorator.<Object>getNativeRequest(request)
                 instanceof ChannelOperations<?, ?> open) {
             // The loop may be dropping the body at this moment. It also handles a later reader's subscription.
-            EventLoop loop = open.channel().eventLoop();
-            if (loop.inEventLoop()) {
+            // A request that has ended has a placeholder for its channel, which has no loop.
+            Channel channel = open.channel();
+            EventLoop loop = channel.isRegistered() ? channel.eventLoop() : null;
+            if (loop == null || loop.inEventLoop()) {
                 new CutOffBody(open).install();
             } else if (!loop.isShuttingDown()) {
                 loop.execute(new CutOffBody(open)::install);
@@ -59,10 +62,8 @@ final class CutOffBody extends ChannelDuplexHandler {
 
     private void install() {
         if (request.isInboundCancelled()) {
-            // While the request lasts, only a reader cancels the body, as Spring's does at the end of a multipart.
-            if (request.isDisposed()) {
-                plantError();
-            }
+            // A reader may be cancelling it just now, as Spring's does at a multipart's end, and would get the error.
+            request.onTerminate().subscribe(null, failure -> plantError(), this::plantError);
         } else if (!request.isInboundDisposed()) {
             request.addHandlerLast(CutOffBody.class.getName(), this);
         }
