@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import io.redislock.LockLostException;
+import io.redislock.LockNotAcquiredException;
 import io.redislock.reactor.BlockingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -143,7 +144,7 @@ class KeptByJdbcTransactionTest {
                 BlockingLocks.of(locks).withLock(key, lock -> deposit());
                 switch (form) {
                     case "future" -> job.toFuture();
-                    case "sink" -> sink.tryEmitNext(1);
+                    case "sink" -> Mono.fromRunnable(() -> sink.tryEmitNext(1)).block(Await.PATIENCE);
                     default -> context.publishEvent(new Deposited(job));
                 }
                 Await.until("the job waits or has run", () -> seen.isDone()
@@ -153,6 +154,17 @@ class KeptByJdbcTransactionTest {
 
             assertThat(seen).succeedsWithin(Await.PATIENCE).isEqualTo(1);
         });
+    }
+
+    @Test
+    void laterWorkOfABlockedPipelineFailsAsBusyInsteadOfWaitingForTheRows() {
+        run(locks -> transaction.executeWithoutResult(status -> {
+            BlockingLocks.of(locks).withLock(key, lock -> deposit());
+            Mono<Integer> pipeline = locks.withLock(key + ":first", lock -> Mono.delay(Duration.ofMillis(20)))
+                    .then(locks.withLockCallable(key, locks.defaults().noWait(), lock -> deposit()));
+
+            assertThatThrownBy(() -> pipeline.block(Await.PATIENCE)).isInstanceOf(LockNotAcquiredException.class);
+        }));
     }
 
     @Test

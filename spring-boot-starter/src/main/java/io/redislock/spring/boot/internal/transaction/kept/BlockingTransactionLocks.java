@@ -31,12 +31,11 @@ import reactor.util.context.ContextView;
  */
 public final class BlockingTransactionLocks implements TransactionSynchronization, PriorityOrdered {
 
-    private static final String REACTOR = "reactor.core.publisher.";
     /** Spring hides the callbacks of a suspended transaction, so these form a chain of their own. */
     private static final ThreadLocal<@Nullable BlockingTransactionLocks> INNERMOST = new ThreadLocal<>();
     /**
      * A retry, a chain of handles and a call for several keys make only their first call on the transaction's thread.
-     * A key is the last subscriber of a pipeline that this thread blocks on, or else the scope of a single call.
+     * A key is the subscriber that blocks for bare handles, or else the scope of a single call.
      */
     private static final Map<Object, Owners> BY_CALLER = new ConcurrentHashMap<>();
 
@@ -55,9 +54,8 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
             return Owners.NONE;
         }
         Object last = CallerLookup.findLast(context, subscriber);
-        WorkScope call = CallContext.of(context).acquiringScope();
-        Owners known = CallerLookup.isJob(last) ? Owners.NONE
-                : BY_CALLER.get(call != null && BY_CALLER.containsKey(call) ? call : last);
+        Object caller = findCaller(context, last);
+        Owners known = CallerLookup.isJob(last) ? Owners.NONE : caller == null ? null : BY_CALLER.get(caller);
         if (known != null && (!keeps || known.firstKeeps() || known == Owners.NONE)) {
             return known;
         }
@@ -67,21 +65,18 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
         BlockingTransactionLocks innermost = keeps ? findOrAdd() : INNERMOST.get();
         Owners found = new Owners(Stream.iterate(innermost, Objects::nonNull, inner -> inner.outer)
                 .map(transaction -> transaction.owner).toList(), keeps);
-        if (innermost != null && !CallingThread.awaits(context)) {
-            Object caller = isBlockingOn(last) ? last : call;
-            if (caller != null) {
-                innermost.callers.add(caller);
-                BY_CALLER.put(caller, found);
-            }
+        if (innermost != null && caller != null && !CallingThread.awaits(context)) {
+            innermost.callers.add(caller);
+            BY_CALLER.put(caller, found);
         }
         return found;
     }
 
-    /** The subscriber alone could be another thread's, to which this one emits through a sink. */
-    private static boolean isBlockingOn(Object last) {
-        return last.getClass().getName().startsWith(REACTOR + "Blocking") && StackWalker.getInstance().walk(frames ->
-                frames.anyMatch(frame -> frame.getClassName().startsWith(REACTOR)
-                        && frame.getMethodName().startsWith("block")));
+    /** A pipeline's later work must not join: it may be another thread's job, or wait for this transaction's rows. */
+    private static @Nullable Object findCaller(ContextView context, Object last) {
+        WorkScope call = CallContext.of(context).acquiringScope();
+        return call == null && !CallContext.isForPipeline(context)
+                && last.getClass().getName().startsWith("reactor.core.publisher.Blocking") ? last : call;
     }
 
     /** The snapshot may be older than the lock. {@code SERIALIZABLE} fails instead, if all writers use it. */
