@@ -42,7 +42,7 @@ final class BesideRelease {
 
         static Workload requests(Setting setting, String route, int connections, String ending) {
             return new Workload(setting,
-                    String.join(" ", "get", LockLibrary.REDISSON.name(), route, "" + connections, ending), 12);
+                    String.join(" ", "get", LockLibrary.REDISSON.name(), route, "" + connections, ending), 40);
         }
     }
 
