@@ -156,6 +156,43 @@ class KeptByJdbcTransactionTest {
         });
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void handlesOfAnotherThreadsWorkerDoNotJoin(boolean emitsUnderBlock) {
+        Sinks.Many<String> jobs = Sinks.many().unicast().onBackpressureBuffer();
+        CompletableFuture<Boolean> joined = new CompletableFuture<>();
+
+        run(locks -> {
+            Thread worker = new Thread(() -> joined.complete(jobs.asFlux().take(2).concatMap(job ->
+                    locks.acquire(job, locks.defaults().noWait()).flatMap(RedisLock::release).defaultIfEmpty(false))
+                    .blockLast(Await.PATIENCE)));
+            worker.start();
+            Await.until("the worker waits", () -> worker.getState() == Thread.State.TIMED_WAITING);
+
+            transaction.executeWithoutResult(status -> {
+                BlockingLocks.of(locks).withLock(key, lock -> deposit());
+                if (emitsUnderBlock) {
+                    Mono.just(key + ":other").doOnNext(jobs::tryEmitNext).block(Await.PATIENCE);
+                } else {
+                    jobs.tryEmitNext(key + ":other");
+                }
+                CompletableFuture.runAsync(() -> jobs.tryEmitNext(key)).join();
+
+                assertThat(joined).succeedsWithin(Await.PATIENCE).isEqualTo(false);
+            });
+        });
+    }
+
+    @Test
+    void laterHandleThatIsReleasedOnAnotherThreadIsNotKept() {
+        run(locks -> transaction.executeWithoutResult(status -> {
+            locks.acquireOrFail(key + ":first").flatMap(RedisLock::release).publishOn(Schedulers.parallel())
+                    .then(locks.acquireOrFail(key)).flatMap(RedisLock::release).block(Await.PATIENCE);
+
+            assertThat(locks.query(key).block(Await.PATIENCE)).isNull();
+        }));
+    }
+
     @Test
     void laterWorkOfABlockedPipelineFailsAsBusyInsteadOfWaitingForTheRows() {
         run(locks -> transaction.executeWithoutResult(status -> {

@@ -8,10 +8,12 @@ import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.CallerLookup;
 import io.redislock.reactor.internal.work.LockProtectingWork;
 import io.redislock.reactor.internal.work.WorkScope;
+import java.lang.StackWalker.StackFrame;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
@@ -31,11 +33,16 @@ import reactor.util.context.ContextView;
  */
 public final class BlockingTransactionLocks implements TransactionSynchronization, PriorityOrdered {
 
+    private static final List<String> OPERATOR_PACKAGES =
+            List.of("reactor.core.", "io.redislock.reactor.", "io.redislock.spring.boot.internal.");
+    private static final Set<String> METHODS_OF_HOOKS =
+            Set.of("subscribe", "onSubscribe", "request", "onNext", "onComplete");
     /** Spring hides the callbacks of a suspended transaction, so these form a chain of their own. */
     private static final ThreadLocal<@Nullable BlockingTransactionLocks> INNERMOST = new ThreadLocal<>();
     /**
-     * A retry, a chain of handles and a call for several keys make only their first call on the transaction's thread.
-     * A key is the subscriber that blocks for bare handles, or else the scope of a single call.
+     * A call for several keys and a chain of bare handles acquire only their first key on the transaction's thread.
+     * They are known by their scope, and by the subscriber of their {@code block()}. The chain's later handles may only
+     * join a lease. A pipeline's later work may not, because it could wait for the transaction's rows.
      */
     private static final Map<Object, Owners> BY_CALLER = new ConcurrentHashMap<>();
 
@@ -54,7 +61,9 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
             return Owners.NONE;
         }
         Object last = CallerLookup.findLast(context, subscriber);
-        Object caller = findCaller(context, last);
+        WorkScope call = CallContext.of(context).acquiringScope();
+        boolean bare = call == null && !CallContext.isForPipeline(context);
+        Object caller = bare ? last : call;
         Owners known = CallerLookup.isJob(last) ? Owners.NONE : caller == null ? null : BY_CALLER.get(caller);
         if (known != null && (!keeps || known.firstKeeps() || known == Owners.NONE)) {
             return known;
@@ -65,18 +74,28 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
         BlockingTransactionLocks innermost = keeps ? findOrAdd() : INNERMOST.get();
         Owners found = new Owners(Stream.iterate(innermost, Objects::nonNull, inner -> inner.outer)
                 .map(transaction -> transaction.owner).toList(), keeps);
-        if (innermost != null && caller != null && !CallingThread.awaits(context)) {
+        if (innermost != null && caller != null && !CallingThread.awaits(context) && (!bare || isSubscribedByBlock())) {
             innermost.callers.add(caller);
-            BY_CALLER.put(caller, found);
+            BY_CALLER.put(caller, bare ? new Owners(found.all(), false) : found);
         }
         return found;
     }
 
-    /** A pipeline's later work must not join: it may be another thread's job, or wait for this transaction's rows. */
-    private static @Nullable Object findCaller(ContextView context, Object last) {
-        WorkScope call = CallContext.of(context).acquiringScope();
-        return call == null && !CallContext.isForPipeline(context)
-                && last.getClass().getName().startsWith("reactor.core.publisher.Blocking") ? last : call;
+    /** Is false if a sink or the application's code stands in between, because the pipeline may be another thread's. */
+    private static boolean isSubscribedByBlock() {
+        return StackWalker.getInstance().walk(frames -> frames
+                .filter(frame -> isBlock(frame) || !isOfOperator(frame)).limit(1)
+                .anyMatch(BlockingTransactionLocks::isBlock));
+    }
+
+    private static boolean isBlock(StackFrame frame) {
+        return frame.getClassName().startsWith("reactor.core.publisher.") && frame.getMethodName().startsWith("block");
+    }
+
+    private static boolean isOfOperator(StackFrame frame) {
+        String type = frame.getClassName();
+        return !type.contains("Sink") && (OPERATOR_PACKAGES.stream().anyMatch(type::startsWith)
+                || METHODS_OF_HOOKS.contains(frame.getMethodName()));
     }
 
     /** The snapshot may be older than the lock. {@code SERIALIZABLE} fails instead, if all writers use it. */
