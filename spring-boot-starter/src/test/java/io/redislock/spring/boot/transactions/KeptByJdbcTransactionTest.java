@@ -184,6 +184,23 @@ class KeptByJdbcTransactionTest {
     }
 
     @Test
+    void handlesOfASharedWorkerThatTheTransactionHasStartedDoNotJoin() {
+        Sinks.Many<String> jobs = Sinks.many().unicast().onBackpressureBuffer();
+
+        run(locks -> transaction.executeWithoutResult(status -> {
+            Flux<Boolean> acquired = jobs.asFlux().startWith(key + ":other").take(2).concatMap(job ->
+                    locks.acquire(job, locks.defaults().noWait()).flatMap(RedisLock::release).defaultIfEmpty(false))
+                    .cache();
+            acquired.blockFirst(Await.PATIENCE);
+            BlockingLocks.of(locks).withLock(key, lock -> deposit());
+
+            CompletableFuture.runAsync(() -> jobs.tryEmitNext(key)).join();
+
+            assertThat(acquired.blockLast(Await.PATIENCE)).isFalse();
+        }));
+    }
+
+    @Test
     void laterHandleThatIsReleasedOnAnotherThreadIsNotKept() {
         run(locks -> transaction.executeWithoutResult(status -> {
             locks.acquireOrFail(key + ":first").flatMap(RedisLock::release).publishOn(Schedulers.parallel())

@@ -74,18 +74,22 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
         BlockingTransactionLocks innermost = keeps ? findOrAdd() : INNERMOST.get();
         Owners found = new Owners(Stream.iterate(innermost, Objects::nonNull, inner -> inner.outer)
                 .map(transaction -> transaction.owner).toList(), keeps);
-        if (innermost != null && caller != null && !CallingThread.awaits(context) && (!bare || isSubscribedByBlock())) {
+        if (innermost != null && caller != null && !CallingThread.awaits(context) && (!bare || isBlockingOn(last))) {
             innermost.callers.add(caller);
             BY_CALLER.put(caller, bare ? new Owners(found.all(), false) : found);
         }
         return found;
     }
 
-    /** Is false if a sink or the application's code stands in between, because the pipeline may be another thread's. */
-    private static boolean isSubscribedByBlock() {
-        return StackWalker.getInstance().walk(frames -> frames
-                .filter(frame -> isBlock(frame) || !isOfOperator(frame)).limit(1)
-                .anyMatch(BlockingTransactionLocks::isBlock));
+    /**
+     * A shared pipeline has another last subscriber, and outlasts the block. One behind a sink or the application's
+     * code may be another thread's.
+     */
+    private static boolean isBlockingOn(Object last) {
+        return last.getClass().getName().startsWith("reactor.core.publisher.Blocking")
+                && StackWalker.getInstance().walk(frames -> frames
+                        .filter(frame -> isBlock(frame) || !isOfOperator(frame)).limit(1)
+                        .anyMatch(BlockingTransactionLocks::isBlock));
     }
 
     private static boolean isBlock(StackFrame frame) {
