@@ -29,6 +29,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.RegisterExtension;
@@ -51,6 +52,17 @@ class UnansweredConnectTest {
 
     @RegisterExtension
     final Deployment deployment = new Deployment();
+
+    /** A JVM's first handshake can be slow enough to look queued, and no extra attempts follow such a handshake. */
+    @BeforeAll
+    static void loadTheClassesOfAHandshake() {
+        try (RedisClient client = RedisClient.create(RedisServer.shared().uri())) {
+            client.setOptions(ClientOptions.builder().protocolVersion(ProtocolVersion.RESP2).build());
+            ReactiveRedisLocks locks = ReactiveRedisLocks.create(client);
+            Await.until("it uses Pub/Sub", () -> locks.notifications().startsWith("Pub/Sub"));
+            get(locks.close());
+        }
+    }
 
     @ParameterizedTest
     @EnumSource
