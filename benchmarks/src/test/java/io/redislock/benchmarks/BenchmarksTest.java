@@ -92,7 +92,7 @@ class BenchmarksTest {
     void workThatComputesIsComparedWithRedissonAndNoLock() {
         assertThat(benchmarks.run("computing", "--seconds", "1")).isZero();
 
-        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(12).contains("0.2 ms", "unlocked", "redisson");
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(45).contains("0.2 ms", "unlocked", "redisson");
     }
 
     @Test
