@@ -11,6 +11,7 @@ import org.junit.jupiter.api.Test
 import org.springframework.transaction.reactive.executeAndAwait
 import reactor.core.publisher.Mono
 import reactor.core.publisher.Sinks
+import reactor.test.publisher.TestPublisher
 
 /** The caller of a cancelled `NESTED` call goes on, and commits its own writes. Only PostgreSQL shows the races. */
 internal class CancelledSavepointTest {
@@ -40,10 +41,26 @@ internal class CancelledSavepointTest {
             .then(second.call(this, ledger.write(3).thenReturn(0)))
     }
 
+    @Test
+    fun bodyThatEndsOnAnotherThreadDuringItsCancel() = assertCommits(setOf(1, 3, 4)) { form, _, ledger ->
+        val callerHasWritten = Sinks.empty<Void>()
+        val end = TestPublisher.createNoncompliant<Int>(TestPublisher.Violation.DEFER_CANCELLATION)
+        val other = Thread { end.complete() }
+        val stall = Mono.defer { if (Thread.currentThread() === other) callerHasWritten.asMono() else Mono.empty() }
+        val rest = end.mono().doOnCancel { other.apply { start() }.join() }
+        ledger.currentConnection().doOnNext { it.beforeRollbackToSavepoint = stall }
+            .then(cancelAfter(ledger.write(2), rest) { form.call(this, it) })
+            .then(ledger.write(3)).doOnSuccess { callerHasWritten.tryEmitEmpty() }
+    }
+
     /** Cancels the call when its body has made the write. */
-    private fun cancelAfter(write: Mono<Void>, call: (body: Mono<Int>) -> Mono<Int>): Mono<Int> {
+    private fun cancelAfter(
+        write: Mono<Void>,
+        rest: Mono<Int> = Mono.never(),
+        call: (body: Mono<Int>) -> Mono<Int>,
+    ): Mono<Int> {
         val written = Sinks.empty<Void>()
-        val body = write.then(Mono.never<Int>().doOnSubscribe { written.tryEmitEmpty() })
+        val body = write.then(rest.doOnSubscribe { written.tryEmitEmpty() })
         return call(body).timeout(written.asMono().then(Mono.delay(Duration.ofMillis(5))), Mono.just(0))
     }
 

@@ -75,6 +75,9 @@ internal class ObservedDatabase(url: String, private val table: String, size: In
         var afterCommit: () -> Unit = {}
 
         @Volatile
+        var beforeRollbackToSavepoint: Mono<Void> = Mono.empty()
+
+        @Volatile
         var wasClosedInTransaction = false
 
         @Volatile
@@ -101,6 +104,9 @@ internal class ObservedDatabase(url: String, private val table: String, size: In
             .doOnSuccess { afterCommit() }
 
         override fun rollbackTransaction() = send(End.ROLLBACK, Mono.from(actual.rollbackTransaction()))
+
+        override fun rollbackTransactionToSavepoint(name: String): Mono<Void> =
+            beforeRollbackToSavepoint.then(Mono.from(actual.rollbackTransactionToSavepoint(name)))
 
         override fun close() = Mono.from(actual.close()).doOnSuccess { borrowed.open -= this }
             .doOnSubscribe { if (transaction != NO_TRANSACTION) wasClosedInTransaction = true }
