@@ -20,12 +20,12 @@ import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import io.redislock.reactor.internal.work.WorkEnd;
 import java.lang.ref.Reference;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.Predicate;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
@@ -80,7 +80,9 @@ final class LockHandle implements RedisLock, KeepableLock {
     public void addTurn(Turn turn) {
         synchronized (holder) {
             if (holder.isOpen()) {
-                turns = Stream.concat(turns.stream(), Stream.of(turn)).toList();
+                List<Turn> more = new ArrayList<>(turns);
+                more.add(turn);
+                turns = more;
                 return;
             }
         }
@@ -127,7 +129,11 @@ final class LockHandle implements RedisLock, KeepableLock {
             return null;
         }
         LockHandle handle = new LockHandle(held, joined, first, own);
-        handle.turns = turns.stream().filter(turn -> shared.test(turn) && turn.tryShare()).toList();
+        for (Turn turn : turns) {
+            if (shared.test(turn) && turn.tryShare()) {
+                handle.addTurn(turn);
+            }
+        }
         return handle;
     }
 

@@ -181,8 +181,14 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     }
 
     private synchronized boolean hasOpenHolderMatching(Predicate<Holder> test) {
-        return joinedHolders != null && joinedHolders.stream().anyMatch(holder -> holder.isOpen() && test.test(holder))
-                || firstHolder.isOpen() && test.test(firstHolder);
+        if (joinedHolders != null) {
+            for (Holder holder : joinedHolders) {
+                if (holder.isOpen() && test.test(holder)) {
+                    return true;
+                }
+            }
+        }
+        return firstHolder.isOpen() && test.test(firstHolder);
     }
 
     /**

@@ -4,11 +4,10 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.work.LockProtectingWork;
 import io.redislock.reactor.internal.work.WorkScope;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
-import java.util.Set;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -66,7 +65,14 @@ public final class LeaseOwner {
     }
 
     public synchronized List<LockProtectingWork> locks() {
-        return keys.values().stream().<LockProtectingWork>map(KeptKey::lease).filter(Objects::nonNull).toList();
+        List<LockProtectingWork> locks = new ArrayList<>(keys.size());
+        for (KeptKey key : keys.values()) {
+            KeepableLock lease = key.lease();
+            if (lease != null) {
+                locks.add(lease);
+            }
+        }
+        return locks;
     }
 
     /** Like {@link #release}, and nothing is kept afterwards. */
@@ -87,8 +93,11 @@ public final class LeaseOwner {
         if (keys.isEmpty()) {
             return Mono.empty();
         }
-        List<KeptKey> released = keys.values().stream().filter(chosen).toList();
-        keys.values().removeAll(Set.copyOf(released));
+        List<KeptKey> released = new ArrayList<>(keys.size());
+        keys.values().removeIf(key -> chosen.test(key) && released.add(key));
+        if (released.size() == 1) {
+            return Mono.defer(released.get(0)::end).cache();
+        }
         return Flux.fromIterable(released).flatMap(key -> key.end().materialize(), Integer.MAX_VALUE)
                 .filter(Signal::isOnError).takeLast(1).<Void>dematerialize().then().cache();
     }

@@ -4,7 +4,6 @@ import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import java.util.List;
-import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -50,6 +49,12 @@ public interface LockProtectingWork {
     }
 
     static Optional<LockLostException> findFirstLoss(List<LockProtectingWork> locks) {
-        return locks.stream().map(LockProtectingWork::errorIfLost).filter(Objects::nonNull).findFirst();
+        for (LockProtectingWork lock : locks) {
+            LockLostException loss = lock.errorIfLost();
+            if (loss != null) {
+                return Optional.of(loss);
+            }
+        }
+        return Optional.empty();
     }
 }

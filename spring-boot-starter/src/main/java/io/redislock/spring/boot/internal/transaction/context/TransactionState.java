@@ -3,6 +3,7 @@ package io.redislock.spring.boot.internal.transaction.context;
 import java.util.ConcurrentModificationException;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -42,8 +43,14 @@ public record TransactionState(Map<Object, Object> resources, @Nullable Set<Tran
     }
 
     public static <T> @Nullable T findCallback(@Nullable Set<TransactionSynchronization> callbacks, Class<T> type) {
-        return callbacks == null ? null
-                : type.cast(readUnguarded(() -> callbacks.stream().filter(type::isInstance).findFirst()).orElse(null));
+        return callbacks == null ? null : readUnguarded(() -> {
+            for (TransactionSynchronization callback : callbacks) {
+                if (type.isInstance(callback)) {
+                    return Optional.of(type.cast(callback));
+                }
+            }
+            return Optional.<T>empty();
+        }).orElse(null);
     }
 
     TransactionState withCallbacks(Set<TransactionSynchronization> others) {

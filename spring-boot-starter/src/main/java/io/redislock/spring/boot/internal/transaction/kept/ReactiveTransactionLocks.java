@@ -6,10 +6,10 @@ import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.LockProtectingWork;
 import io.redislock.spring.boot.internal.transaction.context.TransactionState;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.PriorityOrdered;
 import org.springframework.transaction.reactive.TransactionContext;
@@ -60,8 +60,16 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
         if (keeping != null) {
             BlockingTransactionLocks.refuseSnapshot(transaction.getCurrentTransactionIsolationLevel(), key);
         }
-        return new Owners(Stream.concat(Stream.ofNullable(keeping), openIn(transaction).map(open -> open.owner))
-                .distinct().toList(), keeping != null);
+        List<LeaseOwner> owners = new ArrayList<>(1);
+        if (keeping != null) {
+            owners.add(keeping);
+        }
+        for (ReactiveTransactionLocks open : openIn(transaction)) {
+            if (open.owner != keeping) {
+                owners.add(open.owner);
+            }
+        }
+        return new Owners(owners, keeping != null);
     }
 
     public static @Nullable LeaseOwner findKeeping(ContextView context) {
@@ -77,8 +85,9 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
                 found = new ReactiveTransactionLocks();
                 callbacks.add(found);
                 callbacks.add(found.check);
-                transaction.getResources().put(Opened.class,
-                        new Opened(Stream.concat(Stream.of(found), openIn(transaction)).toList()));
+                List<ReactiveTransactionLocks> open = openIn(transaction);
+                open.add(0, found);
+                transaction.getResources().put(Opened.class, new Opened(open));
                 found.watchConnection(transaction);
             }
             return found.owner;
@@ -97,14 +106,17 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
         openIn(transaction).forEach(ReactiveTransactionLocks::endSoonUnlessCommitting);
     }
 
-    private static Stream<ReactiveTransactionLocks> openIn(TransactionContext transaction) {
-        return transaction.getResources().get(Opened.class) instanceof Opened opened
-                ? opened.transactions.stream().filter(one -> !one.owner.hasEnded()) : Stream.empty();
+    /** Returns a new list. */
+    private static List<ReactiveTransactionLocks> openIn(TransactionContext transaction) {
+        List<ReactiveTransactionLocks> open = new ArrayList<>(
+                transaction.getResources().get(Opened.class) instanceof Opened all ? all.transactions : List.of());
+        open.removeIf(one -> one.owner.hasEnded());
+        return open;
     }
 
     private void watchConnection(TransactionContext transaction) {
-        List<Object> connections = TransactionState.of(transaction).resources().values().stream()
-                .filter(resource -> Boolean.TRUE.equals(Resources.isInTransaction(resource))).toList();
+        List<Object> connections = new ArrayList<>(TransactionState.of(transaction).resources().values());
+        connections.removeIf(resource -> !Boolean.TRUE.equals(Resources.isInTransaction(resource)));
         endAfter(connections.isEmpty() ? TimeSource.SYSTEM.delayThenLeaveTimerThread(LIMIT_OF_OTHER_MANAGERS)
                 : moment().repeat().any(tick -> connections.stream().map(Resources::isInTransaction)
                         .anyMatch(Boolean.FALSE::equals)));
