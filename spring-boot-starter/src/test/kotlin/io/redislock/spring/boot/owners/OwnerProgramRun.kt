@@ -27,7 +27,7 @@ internal class OwnerProgramRun(
 ) {
     enum class Outcome { DONE, BUSY, CANCELLED, LOST, REFUSED }
 
-    data class Result(val call: LockCall, val outcome: Outcome, val granted: Long?, val ended: Long)
+    data class Result(val call: LockCall, val outcome: Outcome, val asked: Long, val granted: Long?, val ended: Long)
 
     private val origin = time.now(TimeUnit.MILLISECONDS)
     private val gate = Sinks.empty<Void>()
@@ -71,6 +71,16 @@ internal class OwnerProgramRun(
         return free.filterNotNull()
     }
 
+    /** Whether one call has freed the first keys of two waiting calls together, so that they race for a further key. */
+    fun hasRaceForSharedKey(): Boolean = results.any { holder ->
+        val options = holder.call.options
+        val granted = holder.granted ?: return@any false
+        val freed = maxOf(holder.ended + options.holdAfter().toMillis(), granted + options.holdAtLeast().toMillis())
+        val waiting = results.filter { it !== holder && freed in it.asked..(it.granted ?: it.ended) }
+            .map { it.call.keys }.filter { it[0] in holder.call.keys }
+        waiting.any { one -> waiting.any { other -> one[0] != other[0] && one.drop(1).any(other.drop(1)::contains) } }
+    }
+
     private fun isFree(key: Int): Boolean =
         locks.acquire(key(key), locks.defaults().noWait()).flatMap { it.release() }.toFuture().getNow(null) == true
 
@@ -78,6 +88,7 @@ internal class OwnerProgramRun(
 
     private fun run(call: LockCall): Mono<Result> = after(call.pause).then(
         Mono.defer {
+            val asked = now
             var granted: Long? = null
             call.options.waitAtMost().filter { !it.isZero }.ifPresent { deadlines += now + it.toMillis() }
             val work = { all: Map<String, RedisLock> ->
@@ -95,7 +106,7 @@ internal class OwnerProgramRun(
             }
             (if (call.timeout == null) locked else locked.timeout(after(call.timeout)))
                 .onErrorResume { Mono.just(outcomeOf(it)) }
-                .map { Result(call, it, granted, now) }
+                .map { Result(call, it, asked, granted, now) }
                 .doOnNext {
                     results += it
                     if (granted != null && !call.options.holdAfter().isZero) {

@@ -74,7 +74,10 @@ internal class OwnerProgramsTest {
         val run = OwnerProgramRun(program, locks, time).apply { body.subscribe() }
         run.runCalls()
         program to Model(run, run.awaitFreeKeys())
-    }.first { (_, model) -> model.run.deadlines.sorted().zipWithNext().all { (one, next) -> next - one > TOLERANCE } }
+    }.first { (_, model) ->
+        model.run.deadlines.sorted().zipWithNext().all { (one, next) -> next - one > TOLERANCE } &&
+            !model.run.hasRaceForSharedKey()
+    }
 
     private class Model(val run: OwnerProgramRun, val free: List<Long>)
 
