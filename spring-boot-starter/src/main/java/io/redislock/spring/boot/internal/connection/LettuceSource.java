@@ -7,7 +7,6 @@ import java.util.Collection;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Future;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.framework.Advised;
@@ -61,7 +60,7 @@ public final class LettuceSource implements RedisSource {
     }
 
     @Override
-    public Future<Void> stop() {
+    public CompletableFuture<Void> stop() {
         return CompletableFuture.completedFuture(null); // Spring stops the factory
     }
 

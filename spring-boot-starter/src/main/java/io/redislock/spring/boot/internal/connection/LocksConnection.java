@@ -10,10 +10,9 @@ import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
 import java.time.Duration;
 import java.util.Optional;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Future;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
@@ -165,35 +164,29 @@ public final class LocksConnection {
         awaitClosing(redis.stop());
     }
 
-    private static void awaitClosing(Future<?> closing) {
-        try {
-            awaitDespiteInterrupts(closing);
-        } catch (ExecutionException failed) {
-            LOG.warn("The connection of the locks could not be closed", failed.getCause());
-        }
-    }
-
     /**
      * The wait is timed because Spring's shutdown hook interrupts a startup thread that waits without a timeout, and
-     * lets the JVM exit if that thread goes on waiting.
+     * lets the JVM exit if that thread goes on waiting. It uses a latch because a thread of the common pool that waits
+     * for a future runs other tasks meanwhile.
      */
-    private static void awaitDespiteInterrupts(Future<?> closing) throws ExecutionException {
+    private static void awaitClosing(CompletableFuture<?> closing) {
+        CountDownLatch closed = new CountDownLatch(1);
+        closing.whenComplete((none, failure) -> {
+            if (failure != null) {
+                LOG.warn("The connection of the locks could not be closed", failure);
+            }
+            closed.countDown();
+        });
         boolean interrupted = false;
-        try {
-            while (true) {
-                try {
-                    closing.get(1, TimeUnit.MINUTES);
-                    return;
-                } catch (InterruptedException interrupt) {
-                    interrupted = true;
-                } catch (TimeoutException stillClosing) {
-                    // The drain and close timeouts already limit the wait.
-                }
+        while (closed.getCount() > 0) {
+            try {
+                closed.await(1, TimeUnit.MINUTES); // The drain and close timeouts limit the whole wait.
+            } catch (InterruptedException interrupt) {
+                interrupted = true;
             }
-        } finally {
-            if (interrupted) {
-                Thread.currentThread().interrupt();
-            }
+        }
+        if (interrupted) {
+            Thread.currentThread().interrupt();
         }
     }
 

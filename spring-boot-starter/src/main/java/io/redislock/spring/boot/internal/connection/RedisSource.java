@@ -5,7 +5,7 @@ import io.lettuce.core.RedisClient;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.lettuce.ApplicationRedisClientSource;
-import java.util.concurrent.Future;
+import java.util.concurrent.CompletableFuture;
 
 /** Supplies the Lettuce client from which the locks derive theirs, with its addresses, credentials and TLS. */
 public interface RedisSource extends ApplicationRedisClientSource {
@@ -14,7 +14,7 @@ public interface RedisSource extends ApplicationRedisClientSource {
     AbstractRedisClient start();
 
     /** Shuts the client down if it belongs to this source. The source can be started again. */
-    Future<Void> stop();
+    CompletableFuture<Void> stop();
 
     /** The lifecycle phase of the locks. */
     int phase();

@@ -8,7 +8,6 @@ import io.lettuce.core.StaticCredentialsProvider;
 import io.lettuce.core.cluster.RedisClusterClient;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Future;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -40,7 +39,7 @@ public final class UrlSource implements RedisSource {
     }
 
     @Override
-    public synchronized Future<Void> stop() {
+    public synchronized CompletableFuture<Void> stop() {
         AbstractRedisClient last = client;
         client = null;
         return last == null ? CompletableFuture.completedFuture(null) : last.shutdownAsync();

@@ -14,8 +14,8 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Semaphore;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.PriorityOrdered;
@@ -170,12 +170,14 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
         suspended = false;
     }
 
+    /** A thread of the common pool that waited for a future would run other tasks, inside this transaction. */
     @Override
     public void afterCommit() {
-        CompletableFuture<?> released =
-                owner.end().onErrorComplete().contextWrite(CallingThread::markAsAwaited).toFuture();
+        Semaphore released = new Semaphore(0);
+        CallingThread.reserveDuring(() -> owner.end().onErrorComplete().contextWrite(CallingThread::markAsAwaited)
+                .subscribe(null, null, released::release));
         if (!Schedulers.isInNonBlockingThread()) {
-            released.join();
+            released.acquireUninterruptibly();
         }
     }
 
