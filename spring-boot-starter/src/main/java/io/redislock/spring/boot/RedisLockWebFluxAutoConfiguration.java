@@ -1,8 +1,8 @@
 package io.redislock.spring.boot;
 
 import io.redislock.spring.boot.internal.web.HiddenFields;
-import io.redislock.spring.boot.internal.web.RequestWorkHandler;
 import io.redislock.spring.boot.internal.web.InnermostFilter;
+import io.redislock.spring.boot.internal.web.RequestWorkHandler;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
@@ -20,6 +20,9 @@ import org.springframework.web.server.WebFilter;
 /**
  * Lets locked work finish when its client disconnects. Also answers the errors of locks that a WebFlux application does
  * not handle, unless it has replaced Spring Boot's handler of all errors.
+ *
+ * <p>WebFlux finds these beans by their types. They are no default candidates, so that neither an injection point nor
+ * another starter's {@code @ConditionalOnMissingBean} takes them for the application's.
  */
 @AutoConfiguration(beforeName = {
     "org.springframework.boot.webflux.autoconfigure.error.ErrorWebFluxAutoConfiguration", // since Boot 4
@@ -30,18 +33,18 @@ import org.springframework.web.server.WebFilter;
 @ImportRuntimeHints(HiddenFields.class)
 public class RedisLockWebFluxAutoConfiguration {
 
-    @Bean
+    @Bean(defaultCandidate = false)
     HttpHandlerDecoratorFactory redisLockRequestWork() {
         return RequestWorkHandler::new;
     }
 
-    @Bean
+    @Bean(defaultCandidate = false)
     WebFilter redisLockInnermostFilter() {
         return new InnermostFilter();
     }
 
     /** Has the order of Spring Boot's handler, and comes before it because it is defined before. */
-    @Bean
+    @Bean(defaultCandidate = false)
     @Order(-1)
     @Conditional(BooleanPropertyCondition.ProblemDetailsEnabled.class)
     @ConditionalOnMissingBean(type = {
