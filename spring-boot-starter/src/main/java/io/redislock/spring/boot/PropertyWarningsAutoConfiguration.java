@@ -62,7 +62,7 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
      * {@code redislock.auto-renew=true}. The method is static so that Spring can call it without creating this
      * configuration bean: properties may be bound before the bean post-processors exist.
      */
-    @Bean
+    @Bean(defaultCandidate = false)
     @Role(BeanDefinition.ROLE_INFRASTRUCTURE)
     static ConfigurationPropertiesBindHandlerAdvisor redisLockSwitchForAnAmount() {
         return BooleanForNumberErrorRewriter::new;
