@@ -1,6 +1,5 @@
 package io.redislock.spring.boot;
 
-import io.redislock.spring.boot.internal.web.HiddenFields;
 import io.redislock.spring.boot.internal.web.InnermostFilter;
 import io.redislock.spring.boot.internal.web.RequestWorkHandler;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
@@ -9,7 +8,6 @@ import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean
 import org.springframework.boot.autoconfigure.condition.ConditionalOnWebApplication;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Conditional;
-import org.springframework.context.annotation.ImportRuntimeHints;
 import org.springframework.core.annotation.Order;
 import org.springframework.http.codec.ServerCodecConfigurer;
 import org.springframework.http.server.reactive.HttpHandlerDecoratorFactory;
@@ -30,7 +28,6 @@ import org.springframework.web.server.WebFilter;
 })
 @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.REACTIVE)
 @ConditionalOnClass(DispatcherHandler.class)
-@ImportRuntimeHints(HiddenFields.class)
 public class RedisLockWebFluxAutoConfiguration {
 
     @Bean(defaultCandidate = false)

@@ -2,11 +2,14 @@ package io.redislock.spring.boot.internal.coroutine;
 
 import io.redislock.reactor.internal.work.SubscriberChain;
 import io.redislock.reactor.internal.work.WorkTracker;
+import io.redislock.spring.boot.internal.HiddenFields;
+import java.lang.reflect.Field;
 import kotlin.Unit;
 import kotlinx.coroutines.Job;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import org.reactivestreams.Subscription;
+import org.springframework.util.ReflectionUtils;
 import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.MonoSink;
@@ -56,7 +59,13 @@ public final class SubscribedCoroutines {
     private static @Nullable Job findJob(@Nullable Subscription subscription) {
         Object source = subscription == null ? null : SubscriberChain.UPSTREAM.walkUntil(subscription,
                 link -> link instanceof MonoSink<?> || link instanceof Job);
-        return (source instanceof MonoSink<?> sink ? MonoSinkFields.readOnDispose(sink) : source) instanceof Job found
-                ? found : null;
+        Object job = source instanceof MonoSink<?>
+                ? read(HiddenFields.SINK_ON_DISPOSE, read(HiddenFields.SINK_CALLBACKS, source)) : source;
+        return job instanceof Job found ? found : null;
+    }
+
+    private static @Nullable Object read(@Nullable Field field, @Nullable Object owner) {
+        return field != null && field.getDeclaringClass().isInstance(owner) ? ReflectionUtils.getField(field, owner)
+                : null;
     }
 }

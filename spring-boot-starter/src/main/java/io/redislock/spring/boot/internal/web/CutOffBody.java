@@ -8,6 +8,7 @@ import io.netty.channel.EventLoop;
 import io.netty.handler.codec.http.HttpResponse;
 import io.netty.handler.codec.http.HttpStatusClass;
 import io.netty.handler.codec.http.LastHttpContent;
+import io.redislock.spring.boot.internal.HiddenFields;
 import java.lang.reflect.Field;
 import java.util.Objects;
 import org.springframework.http.HttpHeaders;
@@ -37,7 +38,7 @@ final class CutOffBody extends ChannelDuplexHandler {
 
     /** Whether work may outlast this request without mistaking its body. */
     static boolean canProtect(ServerHttpRequest request) {
-        return (HiddenFields.REQUEST_BODY != null && HiddenFields.REQUEST_BODY_ERROR != null) || !hasBody(request);
+        return HiddenFields.reachesRequestBody() || !hasBody(request);
     }
 
     private static boolean hasBody(ServerHttpRequest request) {

@@ -1,6 +1,7 @@
 package io.redislock.spring.boot.internal.web;
 
 import io.redislock.reactor.internal.work.SubscriberChain;
+import io.redislock.spring.boot.internal.HiddenFields;
 import java.lang.reflect.Field;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
