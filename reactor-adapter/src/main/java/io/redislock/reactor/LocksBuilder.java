@@ -32,6 +32,7 @@ import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.quorum.QuorumLockStore;
 import io.redislock.reactor.internal.time.TimeSource;
+import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -281,6 +282,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedis
     }
 
     private ReactiveRedisLocks locks(LockStore store, OwnerTokens tokens, OwnConnections own) {
+        ReactorUsingWhen.checkDetection();
         return new DefaultReactiveRedisLocks(store, tokens, TimeSource.SYSTEM,
                 scheduler == null ? own.signalScheduler() : scheduler, settings());
     }

@@ -1,11 +1,14 @@
 package io.redislock.reactor.internal.work;
 
 import io.redislock.LockOptions;
+import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.lang.ref.WeakReference;
 import java.time.Duration;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import reactor.core.CoreSubscriber;
 import reactor.core.Scannable;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
@@ -42,6 +45,19 @@ public final class ReactorUsingWhen {
                         .subscribe(actual);
             }
         };
+    }
+
+    /** Tries both operators, and logs an error if either is not recognized. Nothing shows whether they will be used. */
+    public static void checkDetection() {
+        Mono<ReactorUsingWhen> resource = detect(Mono.deferContextual(context -> Mono.justOrEmpty(of(context))
+                .filter(found -> !found.hasResource())));
+        Function<ReactorUsingWhen, Mono<Boolean>> work = found -> Mono.just(found.hasResource());
+        Flux.concat(Mono.usingWhen(resource, work, Mono::just), Flux.usingWhen(resource, work, Mono::just))
+                .filter(Boolean::booleanValue).count().filter(recognized -> recognized < 2)
+                .subscribe(recognized -> AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks").error("The locks "
+                        + "cannot recognize Reactor's usingWhen, so they will not renew a lock that is its resource. "
+                        + "They have been tested up to Reactor 3.9.1. A later version, a hook or an agent can be the "
+                        + "cause. Use withLock or RedisLock.usingWhen instead."));
     }
 
     /** Returns {@code null} for an acquisition whose handle is bare, or belongs to a {@link WorkScope}. */

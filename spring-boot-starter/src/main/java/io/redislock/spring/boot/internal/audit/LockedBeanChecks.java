@@ -39,6 +39,10 @@ final class LockedBeanChecks {
         this.refusals = refusals;
     }
 
+    Set<Method> lockedMethods() {
+        return findingsByMethod.keySet();
+    }
+
     private Findings findingsOf(LockedAnnotationDeclaration lock) {
         return findingsByMethod.computeIfAbsent(lock.method(), method -> new Findings(method, lock.locked(), refusals));
     }

@@ -8,7 +8,9 @@
  * <p>Cases that may be intentional are findings of {@code LockedBeanChecks}, which a name can allow. An example is a
  * bean's call to its own locked method, which {@code SelfInvocationFinder} finds in the class files.
  *
- * <p>This package depends on {@code locked} and {@code advice}. No other internal package depends on it.
+ * <p>{@code GuessChecks} finds the protections that another version of a library has switched off.
+ *
+ * <p>No other internal package depends on this one.
  */
 @NullMarked
 package io.redislock.spring.boot.internal.audit;

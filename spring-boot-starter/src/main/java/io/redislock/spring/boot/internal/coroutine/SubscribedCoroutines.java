@@ -4,8 +4,14 @@ import io.redislock.reactor.internal.work.SubscriberChain;
 import io.redislock.reactor.internal.work.WorkTracker;
 import io.redislock.spring.boot.internal.HiddenFields;
 import java.lang.reflect.Field;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
 import kotlin.Unit;
+import kotlinx.coroutines.DelayKt;
+import kotlinx.coroutines.Dispatchers;
 import kotlinx.coroutines.Job;
+import kotlinx.coroutines.reactor.MonoKt;
+import kotlinx.coroutines.reactor.ReactorFlowKt;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import org.reactivestreams.Subscription;
@@ -36,8 +42,22 @@ public final class SubscribedCoroutines {
         return Flux.<Object>from(body)
                 .doOnSubscribe(subscription -> source.subscription = subscription)
                 // A cancel clears the links that lead to the job.
-                .doOnCancel(() -> source.job = findJob(source.subscription))
+                .doOnCancel(() -> source.job = jobOf(findSource(source.subscription)))
                 .doFinally(end -> source.registerIfCancelled());
+    }
+
+    /** Tries both kinds of body. A hook or an agent that hides the source does not count as a failure. */
+    public static boolean findsJobs() {
+        return Stream.of(MonoKt.mono(Dispatchers.getUnconfined(), (scope, next) -> DelayKt.awaitCancellation(next)),
+                ReactorFlowKt.asFlux((collector, next) -> DelayKt.awaitCancellation(next))).allMatch(body -> {
+                    AtomicReference<Subscription> seen = new AtomicReference<>();
+                    Disposable running = Flux.from(body).doOnSubscribe(seen::set).subscribe();
+                    Object source = findSource(seen.get());
+                    boolean found = source == null || jobOf(source) != null
+                            || !source.getClass().getName().matches("(reactor|kotlinx)\\..*");
+                    running.dispose();
+                    return found;
+                });
     }
 
     /** A job that the cancel has not reached, as behind {@code share()}, may never end. */
@@ -55,10 +75,13 @@ public final class SubscribedCoroutines {
         }
     }
 
-    /** The subscription to a flow is its job. That to {@code mono { }} is a sink, which disposes of the job. */
-    private static @Nullable Job findJob(@Nullable Subscription subscription) {
-        Object source = subscription == null ? null : SubscriberChain.UPSTREAM.walkUntil(subscription,
+    private static @Nullable Object findSource(@Nullable Subscription subscription) {
+        return subscription == null ? null : SubscriberChain.UPSTREAM.walkUntil(subscription,
                 link -> link instanceof MonoSink<?> || link instanceof Job);
+    }
+
+    /** The subscription to a flow is its job. That to {@code mono { }} is a sink, which disposes of the job. */
+    private static @Nullable Job jobOf(@Nullable Object source) {
         Object job = source instanceof MonoSink<?>
                 ? read(HiddenFields.SINK_ON_DISPOSE, read(HiddenFields.SINK_CALLBACKS, source)) : source;
         return job instanceof Job found ? found : null;

@@ -7,6 +7,9 @@ import java.util.Iterator;
 import java.util.List;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.springframework.scheduling.annotation.Scheduled;
+import org.springframework.scheduling.annotation.ScheduledAnnotationBeanPostProcessor;
+import reactor.core.publisher.Mono;
 
 /** Tells a call by Spring's scheduler from any other. Only the call stack shows the difference. */
 public final class SchedulerStack {
@@ -19,6 +22,21 @@ public final class SchedulerStack {
     private static final StackWalker STACK = StackWalker.getInstance(StackWalker.Option.SHOW_HIDDEN_FRAMES);
 
     private SchedulerStack() {
+    }
+
+    /** Lets Spring call a job, as it does when it registers one. Without a scheduler, the job is never triggered. */
+    public static boolean recognizesScheduler() {
+        var job = new Object() {
+            private boolean recognized;
+
+            @Scheduled(fixedDelay = 1)
+            Mono<Void> run() {
+                recognized = hasOnlyFrameworks();
+                return Mono.empty();
+            }
+        };
+        new ScheduledAnnotationBeanPostProcessor().postProcessAfterInitialization(job, "probe");
+        return job.recognized;
     }
 
     /** Whether the scheduler has called this code, with neither application code nor retry advice in between. */

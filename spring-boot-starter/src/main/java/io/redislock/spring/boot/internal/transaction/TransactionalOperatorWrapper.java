@@ -12,8 +12,6 @@ import org.springframework.transaction.reactive.TransactionalOperator;
  */
 public final class TransactionalOperatorWrapper implements BeanPostProcessor, PriorityOrdered {
 
-    private static final String SPRINGS_CLASS = "org.springframework.transaction.reactive.TransactionalOperatorImpl";
-
     @Override
     public int getOrder() {
         return HIGHEST_PRECEDENCE;
@@ -27,15 +25,16 @@ public final class TransactionalOperatorWrapper implements BeanPostProcessor, Pr
 
     @Override
     public Object postProcessAfterInitialization(Object bean, String beanName) {
-        return bean.getClass().getName().equals(SPRINGS_CLASS) && !isSpy(bean)
-                ? new LockHoldingTransactionalOperator((TransactionalOperator) bean, beanName) : bean;
+        return bean instanceof TransactionalOperator operator
+                && operator.getClass().getName().startsWith("org.springframework.") && !isMockOrSpy(operator)
+                ? new LockHoldingTransactionalOperator(operator, beanName) : bean;
     }
 
     /**
      * Asking Mockito would start its agent in every application that has it on the class path. The hash code of a real
-     * operator is that of its manager, so only a spy gets that far.
+     * operator is that of its manager, so only a mock or a spy gets that far.
      */
-    private static boolean isSpy(Object operator) {
+    private static boolean isMockOrSpy(Object operator) {
         return operator.hashCode() == System.identityHashCode(operator) && MockDetector.isMock(operator);
     }
 }
