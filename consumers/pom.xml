@@ -21,6 +21,7 @@
     <module>catalog</module>
     <module>servlet</module>
     <module>jpa</module>
+    <module>modulith</module>
     <module>unchanged</module>
     <module>kafka</module>
     <module>kafka-boot-3</module>

@@ -16,6 +16,8 @@ public enum Mistake {
     MISSING_UNIT("missing-unit", Severity.REFUSAL),
     LITERAL_KEY("literal-key", Severity.REFUSAL),
     LATE_BODY("late-body", Severity.REFUSAL),
+    KOTLIN_RESULT("kotlin-result", Severity.REFUSAL),
+    LOST_EVENT("lost-event", Severity.REFUSAL),
     COLLECTION_KEY("collection-key", Severity.BAD_ARGUMENT),
     IDENTITY_KEY("identity-key", Severity.BAD_ARGUMENT),
     ASYNC_KEY("async-key", Severity.BAD_ARGUMENT),

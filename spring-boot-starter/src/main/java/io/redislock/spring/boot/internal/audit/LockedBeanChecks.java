@@ -7,22 +7,33 @@ import io.redislock.spring.boot.internal.advice.MockDetector;
 import io.redislock.spring.boot.internal.locked.LockedAdviceChainFactory;
 import io.redislock.spring.boot.internal.locked.LockedAnnotationDeclaration;
 import io.redislock.spring.boot.internal.locked.LockedMethods;
+import io.redislock.spring.boot.internal.locked.LockedReturnTypeChecks;
+import io.redislock.spring.boot.internal.locked.MethodReflection;
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Stream;
 import org.springframework.aop.framework.AdvisedSupport;
 import org.springframework.aot.AotDetector;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+import org.springframework.boot.SpringBootVersion;
 import org.springframework.core.NativeDetector;
 import org.springframework.core.annotation.AnnotatedElementUtils;
+import org.springframework.core.annotation.MergedAnnotation;
+import org.springframework.core.annotation.MergedAnnotations;
+import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 import org.springframework.stereotype.Controller;
 import org.springframework.util.ClassUtils;
 
 /** Finds the mistakes that show only in the bean of a {@code @Locked} method, and that its author may intend. */
 final class LockedBeanChecks {
+
+    private static final String PUBLICATION_REGISTRY =
+            "org.springframework.modulith.events.core.EventPublicationRegistry";
 
     private final ConfigurableListableBeanFactory beans;
     private final Refusals refusals;
@@ -70,6 +81,7 @@ final class LockedBeanChecks {
                 warnIfClientAndControllerLock(lock);
             }
             MessageListenerCheck.check(lock.method(), findingsOf(lock));
+            checkEventListener(lock);
             bean.proxyConfigurations().filter(AdvisedSupport::isFrozen)
                     .map(proxy -> proxy.getInterceptorsAndDynamicInterceptionAdvice(lock.method(), type))
                     .forEach(advice -> LockedAdviceChainFactory.checkLockIsOutermost(advice, findingsOf(lock)));
@@ -79,10 +91,38 @@ final class LockedBeanChecks {
                         "Let the @Bean method return " + type.getSimpleName() + ".");
             }
         }
+        if (SpringBootVersion.getVersion().startsWith("3.")) {
+            checkKotlinResults(bean.layers().get(0) instanceof Proxy proxy ? proxy.getClass().getInterfaces()
+                    : new Class<?>[] {type}, locks.values().stream().map(this::findingsOf).toList());
+        }
         if (!NativeDetector.inNativeImage()) {
             checkCallsOnThis(type, !(bean.layers().get(0) instanceof Proxy), locks);
         }
         examinedClasses.add(type);
+    }
+
+    /** Modulith's registry tracks only the listeners that run after a commit. */
+    private void checkEventListener(LockedAnnotationDeclaration lock) {
+        MergedAnnotation<?> listener = MergedAnnotations.from(lock.method(), SearchStrategy.TYPE_HIERARCHY)
+                .get("org.springframework.transaction.event.TransactionalEventListener");
+        if (listener.isPresent() && listener.getValue("phase").orElseThrow().toString().equals("AFTER_COMMIT")
+                && !OptionalBeans.namesOf(beans, PUBLICATION_REGISTRY).isEmpty()) {
+            findingsOf(lock).report(Mistake.LOST_EVENT, "Spring Modulith marks an event complete without waiting for "
+                    + "the listener's result, so the event is lost if the lock is busy", "Remove @Locked, make it a "
+                    + "void @Async listener, and call BlockingLocks.of(locks).runWithLock(key, lock -> work()) in it.");
+        }
+    }
+
+    /** The proxy intercepts the functions without a lock too, so any annotation of the bean can allow them. */
+    private static void checkKotlinResults(Class<?>[] proxiedTypes, List<Findings> locks) {
+        List<String> functions = Stream.of(proxiedTypes).map(Class::getMethods).flatMap(Stream::of)
+                .filter(MethodReflection::isOverridable).filter(LockedReturnTypeChecks::suspendsForKotlinResult)
+                .map(function -> function.getName().replaceFirst("-.*", "")).sorted().toList();
+        if (!functions.isEmpty() && locks.stream().noneMatch(lock -> lock.isSuppressed(Mistake.KOTLIN_RESULT))) {
+            locks.stream().findFirst().ifPresent(lock -> lock.report(Mistake.KOTLIN_RESULT, "on Spring Boot 3, the "
+                    + "bean's proxy can turn a failed kotlin.Result of " + functions + " into a success",
+                    "Return the plain value, and let the caller use runCatching, or upgrade to Spring Boot 4."));
+        }
     }
 
     /**

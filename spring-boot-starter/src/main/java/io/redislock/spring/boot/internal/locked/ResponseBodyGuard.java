@@ -47,6 +47,8 @@ record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean handler)
     private static final String HTTP_ENTITY = "org.springframework.http.HttpEntity";
     private static final String SERVER_RESPONSE = "org.springframework.web.reactive.function.server.ServerResponse";
     private static final String RENDERING = "org.springframework.web.reactive.result.view.Rendering";
+    private static final String STREAMING_BODY =
+            "org.springframework.web.servlet.mvc.method.annotation.StreamingResponseBody";
     private static final List<String> RESPONSES = List.of(HTTP_ENTITY, SERVER_RESPONSE, RENDERING);
     private static final List<String> RESOURCES = List.of(Resource.class.getName(), ResourceRegion.class.getName());
     private static final List<String> FILES = List.of(FileSystemResource.class.getName());
@@ -75,6 +77,10 @@ record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean handler)
         }
         if (responds && !onWebFlux && LockedReturnTypeChecks.mentionsAnyOf(method, FILES)) {
             findings.report(Mistake.LATE_BODY, FILE + UNLOCKED, READ_FILE);
+        }
+        if (responds && LockedReturnTypeChecks.mentionsAnyOf(method, List.of(STREAMING_BODY))) {
+            findings.report(Mistake.LATE_BODY, "its StreamingResponseBody runs after the release", "Remove @Locked, "
+                    + "and call BlockingLocks.of(locks).runWithLock(key, lock -> write(output)) inside the body.");
         }
         boolean mayBeLate = LockedReturnTypeChecks.emitsAnyOf(method, RESPONSES)
                 || LockedReturnTypeChecks.emitsAnyOf(method, RESOURCES)
