@@ -77,6 +77,15 @@ public final class LockNotAcquiredException extends RedisLockException {
     }
 
     /**
+     * {@return a copy whose message ends with a likely cause, in place of the option that ended the wait}
+     *
+     * @param hint the cause and its remedy, beginning in lower case
+     */
+    public LockNotAcquiredException withHint(String hint) {
+        return new LockNotAcquiredException(key(), attempts, waited, holderRemaining, heldHereFor, "; " + hint);
+    }
+
+    /**
      * {@return the number of attempts} It includes attempts that were not sent because other callers in this process
      * came first, and additional ones that were made because the lock may have become free.
      */

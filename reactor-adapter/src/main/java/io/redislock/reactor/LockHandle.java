@@ -6,8 +6,8 @@ import io.redislock.LockState;
 import io.redislock.internal.lease.Expiry;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.CallTerms;
+import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.ReentrantHolders;
 import io.redislock.reactor.internal.holding.ReleaseSender.Outcome;
 import io.redislock.reactor.internal.kept.AcquisitionInOwners;
@@ -15,6 +15,8 @@ import io.redislock.reactor.internal.kept.KeepableLock;
 import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.kept.Turn;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
+import io.redislock.reactor.internal.time.HoldLimit;
+import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.ThreadLocalRestoringSubscriber;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import io.redislock.reactor.internal.work.WorkEnd;
@@ -143,6 +145,22 @@ final class LockHandle implements RedisLock, KeepableLock {
     }
 
     @Override
+    public TimeSource time() {
+        return held.signals().time();
+    }
+
+    @Override
+    public Duration timeLeftOfCall() {
+        return terms != null ? terms.remaining()
+                : hasJoined() ? options.maxHold().orElse(options.expiry()) : held.time().timeLeftOfFirstCall();
+    }
+
+    @Override
+    public Disposable addLimit(HoldLimit limit) {
+        return held.time().add(limit);
+    }
+
+    @Override
     public Mono<KeepableLock> joinOnTerms(LockOptions own, ContextView acquisition) {
         LockHandle handle = join(turn -> true, own, acquisition);
         if (handle == null) {
@@ -153,7 +171,7 @@ final class LockHandle implements RedisLock, KeepableLock {
         if (held.renewForOwner(first, own.expiry())) {
             return Mono.just(handle);
         }
-        return handle.extend(own.expiry()).<KeepableLock>flatMap(extended -> extended ? Mono.just(handle)
+        return handle.extend(own.expiry(), false).<KeepableLock>flatMap(extended -> extended ? Mono.just(handle)
                         : Mono.error(createLossError(loss().orElse(LockLoss.EXPIRED))))
                 .doOnError(failure -> handle.abandon(acquisition));
     }
@@ -206,6 +224,10 @@ final class LockHandle implements RedisLock, KeepableLock {
 
     @Override
     public Mono<Boolean> extend(Duration expiry) {
+        return extend(expiry, true);
+    }
+
+    private Mono<Boolean> extend(Duration expiry, boolean byApplication) {
         Duration asked = Expiry.onTheWire("expiry", expiry);
         return held.signals().publishOnScheduler(lockKey(), keepReachable(new SubscribedFirst<>(context -> {
             if (hasLeft() || held.isRevoked()) {
@@ -213,6 +235,9 @@ final class LockHandle implements RedisLock, KeepableLock {
             }
             if (terms != null) {
                 terms.onExtended(asked);
+            }
+            if (byApplication) {
+                turns.forEach(turn -> turn.onExtended(asked, time()));
             }
             return held.extend(asked, options.commandTimeout(), false, context);
         })));
@@ -232,6 +257,7 @@ final class LockHandle implements RedisLock, KeepableLock {
             // The acquisition may not have seen the transaction in which the handle is used.
             LeaseOwner transaction = AcquisitionInOwners.transactions().findAroundRelease(context);
             if (transaction != null) {
+                transaction.allowFor(options, context);
                 transaction.adopt(this, null, false);
             }
         }
@@ -268,7 +294,7 @@ final class LockHandle implements RedisLock, KeepableLock {
             held.extend(options.expiry(), options.commandTimeout(), true, context).start().run();
         }
         Duration hold = terms == null ? Duration.ZERO : terms.end();
-        ended.forEach(turn -> turn.leave(hold, held.signals().time()));
+        ended.forEach(turn -> turn.leave(hold, time()));
     }
 
     @Override

@@ -24,6 +24,8 @@ import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import reactor.core.CoreSubscriber;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 import reactor.util.context.ContextView;
@@ -52,7 +54,8 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
 
     private Mono<RedisLock> start(ContextView context, Object subscriber) {
         CallContext call = CallContext.of(context);
-        boolean nested = call.isInsideRunningWork();
+        boolean inWork = call.isInsideRunningWork();
+        boolean nested = inWork || AcquisitionInOwners.transactions().keepsLease(context, subscriber);
         WorkScope acquiringScope = call.acquiringScope();
         if (acquiringScope != null) {
             acquiringScope.setClockAndShutdownCheck(engine, nested);
@@ -70,31 +73,42 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
         }
         AcquisitionInOwners.transactions().beforeAcquisition(context, options);
         WorkScope enclosing = call.enclosingRunningScope();
+        Mono<LockHandle> ownLease = acquire(multiKeyPart != null);
+        if (nested && !inWork) {
+            ownLease = ownLease.contextWrite(CallContext::asAwaitedByRunningWork);
+        }
         if (enclosing == null) {
-            return acquireOrJoinOwner(multiKeyPart, context, subscriber);
+            return acquireOrJoinOwner(ownLease, multiKeyPart, context, subscriber);
         }
         RedisLock joined = new ReentrantJoinAndDeadlockCheck(leaseServices, waiter.key(), options)
                 .joinEnclosingLease(enclosing, context);
-        Mono<RedisLock> lock = joined == null ? acquireOrJoinOwner(multiKeyPart, context, subscriber)
+        Mono<RedisLock> lock = joined == null ? acquireOrJoinOwner(ownLease, multiKeyPart, context, subscriber)
                 : onFreshStackIfDeep(emitUnlessClosing(joined, nested, context), enclosing, context);
         return nested ? lock : coordinateLeaderJob(lock, enclosing, multiKeyPart, context);
     }
 
     /** The drain admits a call that joins an owner's lease, because that owner is running work. */
-    private Mono<RedisLock> acquireOrJoinOwner(CallContext.@Nullable MultiKeyCallbacks multiKeyPart,
-            ContextView context, Object subscriber) {
+    private Mono<RedisLock> acquireOrJoinOwner(Mono<LockHandle> acquisition,
+            CallContext.@Nullable MultiKeyCallbacks multiKeyPart, ContextView context, Object subscriber) {
         LeaseOwner response = LeaseOwner.responseOf(context);
-        if (response != null && !response.isEmpty()
-                && !CallerLookup.isJob(CallerLookup.findLast(context, subscriber))) {
-            waiter.addWaitingCallback(response::giveUpTentativeLeases); // Waiting with them could deadlock.
-        }
-        Mono<LockHandle> ownLease = acquire(multiKeyPart != null);
         AcquisitionInOwners inOwners =
                 AcquisitionInOwners.find(leaseServices, waiter.key(), options, context, subscriber);
+        Mono<LockHandle> ownLease = acquisition;
+        if (response != null) {
+            Disposable.Swap wait = Disposables.swap();
+            waiter.addWaitingCallback(() -> {
+                if (!CallerLookup.isJob(CallerLookup.findLast(context, subscriber))) {
+                    wait.update(response.onCallWaiting());
+                }
+            });
+            waiter.disposeOnCancel(inOwners == null ? wait : Disposables.composite(wait, inOwners));
+            ownLease = acquisition.doOnTerminate(wait::dispose);
+        } else if (inOwners != null) {
+            waiter.disposeOnCancel(inOwners);
+        }
         if (inOwners == null) {
             return Mono.from(ownLease);
         }
-        waiter.disposeOnCancel(inOwners);
         return inOwners.acquire(new AcquisitionInOwners.Engine(engine.time(), ownLease,
                         waiter.reportBusy().map(LockHandle::new),
                         multiKeyPart == null ? () -> { } : multiKeyPart::onWaitStarted))

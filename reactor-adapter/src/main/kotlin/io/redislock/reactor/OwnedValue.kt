@@ -1,5 +1,6 @@
 package io.redislock.reactor
 
+import io.redislock.reactor.internal.work.CallerLookup
 import kotlin.coroutines.Continuation
 import kotlin.coroutines.CoroutineContext
 import kotlin.coroutines.resume
@@ -72,7 +73,7 @@ private class Resuming<T : Any>(
     private val continuation: Continuation<T?>,
     private val upstream: Disposable.Swap,
     private val beforeResume: (T) -> Unit,
-) : CoreSubscriber<T> {
+) : CoreSubscriber<T>, CallerLookup.AwaitingCoroutine {
 
     private var valued = false
 

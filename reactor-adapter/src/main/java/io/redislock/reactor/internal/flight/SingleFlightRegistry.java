@@ -4,6 +4,7 @@ import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.holding.CallbackThreadChooser;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
+import io.redislock.reactor.internal.kept.AcquisitionInOwners;
 import io.redislock.reactor.internal.overload.AdmissionControl;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.TimeSource;
@@ -45,7 +46,8 @@ public final class SingleFlightRegistry {
         return signals.publishOnScheduler(key, Mono.deferContextual(context -> {
             // Find the enclosing work before the lookup can switch threads: a blocking function's is in a thread-local.
             WorkScope enclosing = CallContext.of(context).enclosingRunningScope();
-            boolean nested = CallContext.of(context).isInsideRunningWork();
+            boolean nested = CallContext.of(context).isInsideRunningWork()
+                    || AcquisitionInOwners.transactions().keepsLease(context, null);
             return loader.lookUpOrElse(Mono.defer(() -> isKeyHeldByEnclosingWork(enclosing, key)
                     ? loader.selfDeadlockError()
                     : awaitFlight(loader, lockRunner, key, nested)

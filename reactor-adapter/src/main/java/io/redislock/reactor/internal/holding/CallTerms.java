@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
+import io.redislock.reactor.internal.time.HoldLimit;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import java.time.Duration;
 import java.util.Collections;
@@ -14,14 +15,14 @@ import reactor.util.context.ContextView;
 
 /**
  * The limits of one call on a lease that an owner keeps. Once that lease serves more than its first call, it is renewed
- * without a limit of its own, and this class ends it when a lease of the call's own would have ended.
+ * for the owner, and this class ends it when a lease of the call's own would have ended.
  */
-public final class CallTerms {
+public final class CallTerms implements HoldLimit {
 
     private final HeldLease held;
     private final LockOptions options;
     private final @Nullable ReactorUsingWhen usingWhen;
-    private final Disposable.Swap timer = Disposables.swap();
+    private final Disposable.Swap inTimer = Disposables.swap();
     /** Is {@code null} until the lock is used. */
     private volatile @Nullable Supplier<Duration> sinceStart;
     private volatile Duration limit;
@@ -35,12 +36,12 @@ public final class CallTerms {
 
     /** Takes the limits over from the lease. Returns {@code null} if its first call has never used it. */
     public static @Nullable CallTerms ofFirstCall(HeldLease held) {
-        Duration heldFor = held.time().liftMaximumHold();
+        Duration heldFor = held.time().replaceMaximumHold();
         if (heldFor == null) {
             return null;
         }
         CallTerms terms = new CallTerms(held, held.options(), held.context());
-        terms.limit = held.options().maxHold().orElse(heldFor.plus(held.lease().remaining()));
+        terms.limit = heldFor.plus(held.time().timeLeftOfFirstCall());
         terms.start(heldFor);
         return terms;
     }
@@ -48,7 +49,7 @@ public final class CallTerms {
     public void start(Duration heldFor) {
         if (sinceStart == null) {
             sinceStart = held.clock().startCountdown(heldFor.negated());
-            check();
+            inTimer.replace(held.time().add(this));
         }
     }
 
@@ -58,25 +59,24 @@ public final class CallTerms {
         }
     }
 
+    @Override
     public Duration remaining() {
         return Collections.max(List.of(limit.minus(elapsed()), Duration.ZERO));
     }
 
     /** Returns the rest of the call's minimum hold. */
     public Duration end() {
-        timer.dispose();
+        inTimer.dispose();
         return sinceStart == null ? Duration.ZERO : held.time().onCallEnded(options, elapsed());
     }
 
-    private void check() {
+    @Override
+    public @Nullable LockLoss onReached() {
         if (usingWhen != null && usingWhen.mustRenew(options, elapsed())) {
             onExtended(options.expiry());
         }
-        if (!remaining().isZero()) {
-            timer.replace(held.clock().schedule(this::check, remaining()));
-        } else if (!timer.isDisposed()) {
-            held.lease().lose(options.maxHold().isPresent() ? LockLoss.MAX_HOLD_REACHED : LockLoss.EXPIRED);
-        }
+        return !remaining().isZero() ? null
+                : options.maxHold().isPresent() ? LockLoss.MAX_HOLD_REACHED : LockLoss.EXPIRED;
     }
 
     private Duration elapsed() {

@@ -1,14 +1,18 @@
 package io.redislock.reactor.internal.holding;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.Deadlines;
+import io.redislock.reactor.internal.time.HoldLimit;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
 
 /**
  * Marks a lease as lost at its deadline or at the end of {@code maxHold}, without a Redis command. It also triggers the
@@ -16,6 +20,9 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>If time is left when the timer fires, for example after a renewal, it sets itself again. It would notice a
  * shortened expiry too late, so {@link HeldLease} runs the check at once when the application has replaced the expiry.
+ *
+ * <p>A lease that an owner keeps has a {@link HoldLimit} for that owner and for each running call, which take the place
+ * of {@code maxHold}.
  *
  * <p>A call that locks several keys holds its first keys while it waits for the others. During that wait, they are
  * <i>reserved</i>: the time does not count toward {@code maxHold} or {@code holdAtLeast}, and {@code HeldLease} renews
@@ -30,7 +37,11 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
     private volatile @Nullable Duration reservedFor = Duration.ZERO;
     private volatile @Nullable Supplier<Duration> holdOfEndedCalls;
     private volatile Duration holdAfter;
-    private volatile boolean unlimited;
+    /** Is replaced under the monitor. */
+    private volatile List<HoldLimit> limits = List.of();
+    @GuardedBy("this")
+    private boolean limitsHaveEnded;
+    private volatile boolean maxHoldReplaced;
     private volatile boolean used;
     private volatile boolean stopped;
     private volatile boolean holderNoteDue;
@@ -45,6 +56,9 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
     synchronized void scheduleNextCheck() {
         unset();
         Duration remaining = timeUntilExpiryOrMaxHold();
+        for (HoldLimit limit : limits) {
+            remaining = Collections.min(List.of(remaining, timeUntil(limit)));
+        }
         if (holderNoteDue || remaining.compareTo(HolderNoteWriter.MIN_HOLD_TIME) <= 0) {
             deadlines.set(this, held.options().expiry(), remaining);
         } else {
@@ -57,11 +71,41 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
 
     @Override
     protected void due() {
+        for (HoldLimit limit : limits) {
+            LockLoss loss = !stopped && timeUntil(limit).isZero() ? limit.onReached() : null;
+            if (loss != null) {
+                held.lease().lose(loss);
+            }
+        }
         if (!stopped && !timeUntilExpiryOrMaxHold().isZero()) {
             holderNoteDue = held.heldDuration().compareTo(HolderNoteWriter.MIN_HOLD_TIME) >= 0;
             scheduleNextCheck();
             refreshHolderNote();
         }
+    }
+
+    private static Duration timeUntil(HoldLimit limit) {
+        return Collections.max(List.of(limit.remaining(), Duration.ZERO));
+    }
+
+    /** Dispose of the result when the limit's holder ends. */
+    public synchronized Disposable add(HoldLimit limit) {
+        List<HoldLimit> more = new ArrayList<>(limitsHaveEnded ? List.of() : limits);
+        more.add(limit);
+        limits = more;
+        limitsHaveEnded = false;
+        if (limit.remaining().compareTo(held.lease().remaining()) < 0) {
+            scheduleNextCheck();
+        }
+        return () -> remove(limit);
+    }
+
+    /** The last limit stays in force, for a reentrant call that outlasts all other holders. */
+    private synchronized void remove(HoldLimit limit) {
+        List<HoldLimit> rest = new ArrayList<>(limits);
+        rest.remove(limit);
+        limitsHaveEnded |= rest.isEmpty();
+        limits = rest.isEmpty() ? limits : rest;
     }
 
     void refreshHolderNote() {
@@ -73,7 +117,7 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
     /** Returns zero if the lease is not held. If {@code maxHold} has been reached, marks the lease as lost. */
     public Duration timeUntilExpiryOrMaxHold() {
         Duration remaining = held.lease().remaining();
-        Duration maxHold = unlimited ? null : held.options().maxHold().orElse(null);
+        Duration maxHold = maxHoldReplaced ? null : held.options().maxHold().orElse(null);
         Duration holdLeft = maxHold == null ? null : maxHold.minus(countedHoldTime());
         if (holdLeft == null || remaining.compareTo(holdLeft) < 0) {
             return remaining;
@@ -121,9 +165,14 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
         return hold;
     }
 
-    /** Returns the time that has counted toward it, or {@code null} if the lease is unused. */
-    @Nullable Duration liftMaximumHold() {
-        unlimited = used;
+    /** Returns how much longer the call that has acquired the lease may hold it. */
+    public Duration timeLeftOfFirstCall() {
+        return held.options().maxHold().map(limit -> limit.minus(countedHoldTime())).orElseGet(held.lease()::remaining);
+    }
+
+    /** Returns the time that has counted toward it, or {@code null} if the lease is unused, and so keeps it. */
+    @Nullable Duration replaceMaximumHold() {
+        maxHoldReplaced = used;
         return used ? countedHoldTime() : null;
     }
 

@@ -1,17 +1,20 @@
 package io.redislock.reactor.internal.kept;
 
 import io.redislock.LockLostException;
+import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.composed.ReentrantJoinAndDeadlockCheck;
 import io.redislock.reactor.internal.composed.WaitBudget;
 import io.redislock.reactor.internal.kept.TransactionFinder.Owners;
+import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.CallerLookup;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
+import java.util.List;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -32,6 +35,10 @@ public final class AcquisitionInOwners implements Disposable {
             Runnable onWait) {
     }
 
+    private static final String KEPT_BY_OWN_THREAD = "the transaction on the thread that made this call keeps the key "
+            + "until it commits. If that transaction needs the result, call BlockingLocks in it";
+    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
+
     /** It is static, so that it also covers locks that the application has built itself. */
     private static volatile TransactionFinder transactions = new TransactionFinder() {
     };
@@ -39,9 +46,13 @@ public final class AcquisitionInOwners implements Disposable {
     private final ReentrantJoinAndDeadlockCheck call;
     private final ContextView context;
     private final Owners owners;
+    /** The transactions of the caller's thread that are not known to wait for the call. */
+    private final List<LeaseOwner> unaware;
     private final Disposable.Composite turns = Disposables.composite();
 
-    private AcquisitionInOwners(ReentrantJoinAndDeadlockCheck call, ContextView context, Owners owners) {
+    private AcquisitionInOwners(ReentrantJoinAndDeadlockCheck call, ContextView context, Owners owners,
+            List<LeaseOwner> unaware) {
+        this.unaware = unaware;
         this.call = call;
         this.context = context;
         this.owners = owners;
@@ -65,14 +76,25 @@ public final class AcquisitionInOwners implements Disposable {
             ContextView context, Object subscriber) {
         Owners owners = isKeptByTransactions(options, context)
                 ? transactions.findAround(context, subscriber, key.name(), options) : Owners.NONE;
+        for (LeaseOwner transaction : owners.awaited() || owners.firstKeeps() ? owners.all() : List.<LeaseOwner>of()) {
+            transaction.allowFor(options, context);
+        }
+        List<LeaseOwner> unaware = owners.awaited() ? List.of() : owners.all();
+        if (!owners.awaited() && (!owners.firstKeeps() || isKeptByAny(unaware, issuer, key))) {
+            owners = Owners.NONE;
+        }
         LeaseOwner response = LeaseOwner.responseOf(context);
         KeptKey ofResponse = response == null ? null : response.find(issuer, key, false);
         if (response != null && ofResponse != null && !isJob(ofResponse, context, subscriber)) {
             owners = new Owners(Stream.concat(owners.all().stream(), Stream.of(response)).toList(),
-                    owners.firstKeeps());
+                    owners.firstKeeps(), true);
         }
-        return owners.all().isEmpty() ? null
-                : new AcquisitionInOwners(new ReentrantJoinAndDeadlockCheck(issuer, key, options), context, owners);
+        return owners.all().isEmpty() && unaware.isEmpty() ? null : new AcquisitionInOwners(
+                new ReentrantJoinAndDeadlockCheck(issuer, key, options), context, owners, unaware);
+    }
+
+    private static boolean isKeptByAny(List<LeaseOwner> owners, Object issuer, LockKey key) {
+        return owners.stream().anyMatch(owner -> owner.find(issuer, key, false) != null);
     }
 
     /** The body may have been given the handler's context too, but then its last subscriber has the response's. */
@@ -86,7 +108,21 @@ public final class AcquisitionInOwners implements Disposable {
     /** Never cancel the result, but dispose of this object, and cancel the engine's waiter. */
     public Mono<KeepableLock> acquire(Engine engine) {
         return acquireFrom(0, engine, engine.time.startCountdown(WaitBudget.totalWait(call.options())))
-                .switchIfEmpty(Mono.fromRunnable(this::dispose)).doOnError(failure -> dispose());
+                .switchIfEmpty(Mono.fromRunnable(() -> onBusy(true)))
+                .onErrorMap(LockNotAcquiredException.class, busy -> onBusy(CallContext.skipsIfBusy(context))
+                        ? busy.withHint(KEPT_BY_OWN_THREAD) : busy)
+                .doOnError(failure -> dispose());
+    }
+
+    /** Returns whether the call's own thread has kept it out. */
+    private boolean onBusy(boolean skipped) {
+        dispose();
+        boolean keptOut = isKeptByAny(unaware, call.issuer(), call.key());
+        if (keptOut && skipped) {
+            LOG.warn("A call for the lock {} was skipped as busy: {}", WireText.shown(call.key().name()),
+                    KEPT_BY_OWN_THREAD);
+        }
+        return keptOut;
     }
 
     @Override

@@ -2,14 +2,18 @@ package io.redislock.reactor.internal.kept;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LocalHold;
+import io.redislock.LockLoss;
+import io.redislock.reactor.internal.time.HoldLimit;
+import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.ActivityAwaitedAfterCancel;
 import io.redislock.reactor.internal.work.WorkScope;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.function.Consumer;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
@@ -22,7 +26,7 @@ import reactor.util.context.Context;
  */
 final class KeptKey {
 
-    private record Kept(KeepableLock lock, WorkScope scope, Disposable activity) {
+    private record Kept(KeepableLock lock, WorkScope scope, Disposable activity, Disposable limit) {
     }
 
     /** A revocation prevents the commit, so the end of the transaction is the end of its writes. */
@@ -38,7 +42,8 @@ final class KeptKey {
         }
     };
 
-    private final @Nullable Consumer<Throwable> abort;
+    private final @Nullable KeepingResponse response;
+    private final Allowance allowance;
     @GuardedBy("this")
     private final Set<Turn> waiting = new LinkedHashSet<>();
     @GuardedBy("this")
@@ -48,8 +53,9 @@ final class KeptKey {
     private volatile @Nullable WorkScope handler;
     private volatile boolean tentative;
 
-    KeptKey(@Nullable Consumer<Throwable> abort) {
-        this.abort = abort;
+    KeptKey(@Nullable KeepingResponse response, Allowance allowance) {
+        this.response = response;
+        this.allowance = allowance;
     }
 
     // ---- the lease -------------------------------------------------------------------------------------------------
@@ -66,7 +72,7 @@ final class KeptKey {
     /** A transaction's read lock cannot be upgraded, so it yields as it would have without the transaction. */
     boolean yieldsToCallThatNeedsMore() {
         KeepableLock lease = lease();
-        return tentative || (abort == null && lease != null && lease.options().isReadLock());
+        return tentative || (response == null && lease != null && lease.options().isReadLock());
     }
 
     boolean wasReturnedBy(@Nullable WorkScope work) {
@@ -76,6 +82,9 @@ final class KeptKey {
     void adopt(KeepableLock lock, @Nullable WorkScope returnedBy, boolean mayYield) {
         tentative = mayYield && (tentative || kept == null);
         handler = returnedBy;
+        if (response != null && tentative == mayYield) {
+            allowance.raiseTo(lock.timeLeftOfCall());
+        }
         if (keep(lock, turn -> false)) {
             Turn turn = new Turn(this, lock.options().isReadLock(), false);
             if (returnedBy != null) {
@@ -100,12 +109,38 @@ final class KeptKey {
             }
             scope.begin(joined, () -> { });
             kept = new Kept(joined, scope,
-                    abort == null ? scope.deferRelease(OPEN_TRANSACTION) : Disposables.disposed());
+                    response == null ? scope.deferRelease(OPEN_TRANSACTION) : Disposables.disposed(),
+                    joined.addLimit(newLimit(allowance.startCountdown(lock.time()))));
         }
-        if (abort != null) {
-            joined.lost().map(joined::createLossError).subscribe(abort);
+        if (response != null) {
+            joined.lost().map(joined::createLossError).subscribe(response::abort);
         }
         return true;
+    }
+
+    /** A transaction's lease stays here after the loss, to prevent a commit. Its key expires, in case one was sent. */
+    private HoldLimit newLimit(Supplier<Duration> countdown) {
+        return new HoldLimit() {
+            @Override
+            public Duration remaining() {
+                return countdown.get();
+            }
+
+            @Override
+            public @Nullable LockLoss onReached() {
+                if (kept == null || !tentative || response == null || response.isWritingFile()) {
+                    return LockLoss.MAX_HOLD_REACHED;
+                }
+                giveUpLease().onErrorComplete().subscribe();
+                return null;
+            }
+        };
+    }
+
+    void onExtended(Duration expiry, TimeSource time) {
+        if (response == null) {
+            allowance.pauseFor(expiry, time);
+        }
     }
 
     Mono<Void> giveUpLease() {
@@ -117,6 +152,7 @@ final class KeptKey {
         if (last == null) {
             return Mono.empty();
         }
+        last.limit.dispose();
         last.activity.dispose();
         last.scope.exitAndReleaseIfLast();
         return last.lock.release().mapNotNull(released -> last.lock.errorIfLost()).flatMap(Mono::error);

@@ -1,16 +1,21 @@
 package io.redislock.reactor.internal.kept;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
+import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.LockProtectingWork;
+import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import io.redislock.reactor.internal.work.WorkScope;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.function.Consumer;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
+import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Signal;
@@ -22,14 +27,28 @@ public final class LeaseOwner {
     private record Id(Object issuer, LockKey key) {
     }
 
-    private final @Nullable Consumer<Throwable> abort;
+    private static final Duration USUAL_MAXIMUM_HOLD = LockOptions.defaults().aroundWork().maxHold().orElseThrow();
+
+    private final @Nullable KeepingResponse response;
+    private final Allowance ofTransaction = new Allowance(USUAL_MAXIMUM_HOLD);
+    private final AtomicInteger waitingCalls = new AtomicInteger();
     @GuardedBy("this")
     private final Map<Id, KeptKey> keys = new HashMap<>();
     private volatile boolean ended;
 
-    /** @param abort stops a response at a loss. A transaction has none, and checks before it commits. */
-    public LeaseOwner(@Nullable Consumer<Throwable> abort) {
-        this.abort = abort;
+    private LeaseOwner(@Nullable KeepingResponse response) {
+        this.response = response;
+    }
+
+    public static LeaseOwner of(KeepingResponse response) {
+        return new LeaseOwner(response);
+    }
+
+    /** @param timeout what is left of the one that the transaction declares, or zero */
+    public static LeaseOwner ofTransaction(Duration timeout) {
+        LeaseOwner owner = new LeaseOwner(null);
+        owner.ofTransaction.raiseTo(timeout);
+        return owner;
     }
 
     public static @Nullable LeaseOwner responseOf(ContextView context) {
@@ -39,8 +58,28 @@ public final class LeaseOwner {
     /** Returns {@code null} once the owner has ended, or if it has no lease for the key and is not to get one. */
     synchronized @Nullable KeptKey find(Object issuer, LockKey key, boolean add) {
         Id id = new Id(issuer, key);
-        KeptKey found = add && !ended ? keys.computeIfAbsent(id, absent -> new KeptKey(abort)) : keys.get(id);
+        KeptKey found = add && !ended ? keys.computeIfAbsent(id, absent -> newKey()) : keys.get(id);
         return found != null && (add || found.lease() != null) ? found : null;
+    }
+
+    private KeptKey newKey() {
+        return new KeptKey(response, response == null ? ofTransaction : new Allowance(Duration.ZERO));
+    }
+
+    /** Lets a transaction keep all its leases for as long as this call, or a lock around it, may be held. */
+    public void allowFor(LockOptions call, ContextView context) {
+        ofTransaction.raiseTo(call.maxHold().orElse(call.expiry()));
+        allowFor(CallContext.of(context).enclosingRunningScope());
+    }
+
+    /** A leader's term does not count, because it has no limit. */
+    public void allowFor(@Nullable WorkScope enclosing) {
+        for (WorkScope scope = enclosing; scope != null; scope = scope.outer()) {
+            for (UndecoratedGrantedLock lock : scope.isLeaderTerm() ? List.<UndecoratedGrantedLock>of()
+                    : scope.ownGrants()) {
+                ofTransaction.raiseTo(lock.options().maxHold().orElse(lock.options().expiry()));
+            }
+        }
     }
 
     /**
@@ -54,14 +93,32 @@ public final class LeaseOwner {
         if (key != null) {
             key.adopt(lock, handler, tentative);
         }
+        if (waitingCalls.get() > 0) {
+            giveUpTentativeLeases();
+        }
+    }
+
+    /**
+     * Gives up all tentative leases until the result is disposed of. The call may be waiting for one of them, or for a
+     * holder that is.
+     */
+    public Disposable onCallWaiting() {
+        waitingCalls.incrementAndGet();
+        giveUpTentativeLeases();
+        return waitingCalls::decrementAndGet;
     }
 
     public boolean hasEnded() {
         return ended;
     }
 
-    public synchronized boolean isEmpty() {
-        return keys.isEmpty();
+    public synchronized boolean keepsLease() {
+        for (KeptKey key : keys.values()) {
+            if (key.lease() != null) {
+                return true;
+            }
+        }
+        return false;
     }
 
     public synchronized List<LockProtectingWork> locks() {

@@ -12,14 +12,21 @@ public interface TransactionFinder {
      * The owners around one call, innermost first.
      *
      * @param firstKeeps whether the first is to keep the call's lease. The call may only join the leases of the others.
+     * @param awaited whether the owners are known to wait for the call. If not, it joins none of their leases, because
+     *     it may be a job that would read what they have yet to commit.
      */
-    record Owners(List<LeaseOwner> all, boolean firstKeeps) {
+    record Owners(List<LeaseOwner> all, boolean firstKeeps, boolean awaited) {
 
-        public static final Owners NONE = new Owners(List.of(), false);
+        public static final Owners NONE = new Owners(List.of(), false, true);
     }
 
     /** Precedes every acquisition, also a reentrant one. */
     default void beforeAcquisition(ContextView context, LockOptions options) {
+    }
+
+    /** Whether a transaction around the call keeps a lease. The drain waits for that, and so admits the call. */
+    default boolean keepsLease(ContextView context, @Nullable Object subscriber) {
+        return false;
     }
 
     /**

@@ -40,6 +40,10 @@ public final class Turn implements Disposable {
         }
     }
 
+    public void onExtended(Duration expiry, TimeSource time) {
+        key.onExtended(expiry, time);
+    }
+
     public void leave(Duration minimumHold, TimeSource time) {
         if (minimumHold.isZero() || minimumHolds.isDisposed() || key.ended) {
             dispose();

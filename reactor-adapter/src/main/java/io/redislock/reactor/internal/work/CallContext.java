@@ -144,7 +144,7 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
         return caller.put(NextCall.SKIPS_IF_BUSY, true);
     }
 
-    static boolean skipsIfBusy(ContextView caller) {
+    public static boolean skipsIfBusy(ContextView caller) {
         return caller.hasKey(NextCall.SKIPS_IF_BUSY);
     }
 
@@ -169,6 +169,12 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
         CallContext call = of(caller);
         return new CallContext(call.inheritedScope, call.acquiringScope, call.ownedByUsingWhen, callbacks,
                 call.hasAdmissionPriority, call.awaitedByRunningWork).storeIn(caller);
+    }
+
+    public static Context asAwaitedByRunningWork(Context caller) {
+        CallContext call = of(caller);
+        return new CallContext(call.inheritedScope, call.acquiringScope, call.ownedByUsingWhen,
+                call.multiKeyCallbacks, call.hasAdmissionPriority, true).storeIn(caller);
     }
 
     public static Context withAdmissionPriority(Context caller) {

@@ -17,6 +17,10 @@ public final class CallerLookup {
     /** A narrower operator cannot fill the queue by itself, but many of them in one job can. */
     private static final int MANY_ITEMS = 16;
 
+    /** Marks the library's subscriber that resumes a coroutine. */
+    public interface AwaitingCoroutine {
+    }
+
     private CallerLookup() {
     }
 
@@ -46,6 +50,12 @@ public final class CallerLookup {
     public static boolean isJob(Object lastSubscriber) {
         String type = lastSubscriber.getClass().getName();
         return type.startsWith("reactor.core.publisher.Lambda") || type.endsWith("$EventPublicationSubscriber");
+    }
+
+    /** Whether a coroutine awaits the call. */
+    public static boolean isCoroutine(Object lastSubscriber) {
+        return lastSubscriber instanceof AwaitingCoroutine
+                || lastSubscriber.getClass().getName().startsWith("kotlinx.coroutines.");
     }
 
     private static boolean hasManyItems(Object subscriber) {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.kept.KeepingResponse;
 import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.work.RequestWork;
 import io.redislock.spring.boot.Contexts;
@@ -94,7 +95,7 @@ class LateBodyWithoutServerTest {
         Mockito.doAnswer(call -> engine.acquireOrFail("tenant:" + call.getArgument(0), call.getArgument(1))
                         .map(lock -> Mockito.mock(RedisLock.class, AdditionalAnswers.delegatesTo(lock))))
                 .when(wrapping).acquireOrFail(Mockito.anyString(), Mockito.any(LockOptions.class));
-        LeaseOwner response = new LeaseOwner(loss -> { });
+        LeaseOwner response = LeaseOwner.of(Mockito.mock(KeepingResponse.class));
 
         respondWith(wrapping, response);
 
@@ -110,7 +111,7 @@ class LateBodyWithoutServerTest {
         Mockito.doAnswer(call -> call.<Function<RedisLock, ?>>getArgument(2).apply(Mockito.mock(RedisLock.class)))
                 .when(mock).withLock(Mockito.anyString(), Mockito.any(LockOptions.class), Mockito.any());
 
-        respondWith(mock, new LeaseOwner(loss -> { }));
+        respondWith(mock, LeaseOwner.of(Mockito.mock(KeepingResponse.class)));
     }
 
     private static void respondWith(ReactiveRedisLocks locks, LeaseOwner response) {

@@ -3,6 +3,7 @@ package io.redislock.spring.boot.transactions;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import io.lettuce.core.RedisClient;
 import io.redislock.LockLostException;
 import io.redislock.reactor.BlockingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
@@ -16,8 +17,6 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
-
-import io.lettuce.core.RedisClient;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -134,8 +133,8 @@ class LockInsideJdbcTransactionTest {
             CompletableFuture<Void> closed = transaction.execute(status -> {
                 BlockingLocks.of(locks).withLock(key, lock -> deposit());
                 CompletableFuture<Void> closing = locks.close().subscribeOn(Schedulers.boundedElastic()).toFuture();
-                Await.until("the drain has begun", () ->
-                        locks.withLock("other", Mono::just).onErrorComplete().block(Await.PATIENCE) == null);
+                Await.until("the drain has begun", () -> locks.withLock("other", Mono::just)
+                        .subscribeOn(Schedulers.parallel()).onErrorComplete().block(Await.PATIENCE) == null);
                 assertThat(closing).isNotDone();
                 return closing;
             });

@@ -6,6 +6,7 @@ import io.redislock.spring.boot.internal.advice.ContextAndCancellationBridge;
 import io.redislock.spring.boot.internal.advice.ReactiveResultType;
 import io.redislock.spring.boot.internal.coroutine.ConditionallyDecoratedFlow;
 import io.redislock.spring.boot.internal.coroutine.CoroutineInvocations;
+import io.redislock.spring.boot.internal.transaction.kept.BlockingTransactionLocks;
 import io.redislock.spring.boot.internal.transaction.kept.CommitCheck;
 import java.lang.reflect.AccessibleObject;
 import java.lang.reflect.Method;
@@ -47,7 +48,12 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
     public @Nullable Object invoke(MethodInvocation invocation) throws Throwable {
         Method method = invocation.getMethod();
         if (!ReactiveResultType.mayReturnReactiveType(method)) {
-            return delegate.invoke(invocation);
+            try {
+                return delegate.invoke(invocation);
+            } catch (Throwable failure) {
+                BlockingTransactionLocks.endUnreported();
+                throw failure;
+            }
         }
         InvocationState state = new InvocationState(invocation);
         Object result = delegate.invoke(new RollbackOnCancelInvocation((ProxyMethodInvocation) invocation, state));

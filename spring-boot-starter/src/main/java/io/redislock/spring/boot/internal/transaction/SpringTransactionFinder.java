@@ -54,6 +54,11 @@ public final class SpringTransactionFinder implements TransactionFinder {
     }
 
     @Override
+    public boolean keepsLease(ContextView context, @Nullable Object subscriber) {
+        return ReactiveTransactionLocks.keepsLease(context) || BlockingTransactionLocks.keepsLease(context, subscriber);
+    }
+
+    @Override
     public Owners findAround(ContextView context, Object subscriber, String key, LockOptions options) {
         Owners reactive = ReactiveTransactionLocks.find(context, key);
         if (!reactive.all().isEmpty() || LockInsideTransactionWarnings.isDetachedWork(context)) {

@@ -48,16 +48,15 @@ final class DroppedBody extends Mono<Void> {
     }
 
     /**
-     * Reads the body in place of the server, and releases its buffers. Call this from a later commit action, which must
-     * never complete if the result is true.
+     * Reads the body in place of the server, and releases its buffers. Return the result from a later commit action,
+     * and cancel the request before the server writes. It is {@code null} unless the body is a stream.
      */
-    boolean tryDrain(Runnable onEnd) {
+    @Nullable Mono<Void> prepareDrain() {
         if (!(findUnread() instanceof Publisher<?> body)) {
-            return false;
+            return null;
         }
-        Flux.from(body).concatMap(item -> item instanceof Publisher<?> flushed ? flushed : Mono.just(item))
-                .ofType(DataBuffer.class).subscribe(DataBufferUtils::release, failure -> onEnd.run(), onEnd);
-        return true;
+        return Flux.from(body).concatMap(item -> item instanceof Publisher<?> flushed ? flushed : Mono.just(item))
+                .ofType(DataBuffer.class).doOnNext(DataBufferUtils::release).onErrorComplete().then();
     }
 
     private @Nullable Object findUnread() {

@@ -31,7 +31,14 @@ public final class InnermostFilter implements WebFilter {
             return chain.filter(exchange).switchIfEmpty(Mono.defer(() -> {
                 request.setHandlerCheck(() -> false);
                 // A filter may have taken the body, to write it after the chain.
-                return exchange.getResponse().isCommitted() ? response.release() : Mono.empty();
+                if (!exchange.getResponse().isCommitted()) {
+                    return Mono.empty();
+                } else if (exchange.getResponse().getHeaders().getContentLength() < 0) {
+                    return response.release();
+                }
+                // The client has the whole body. It could close its connection, and so cancel the waiting filters.
+                response.release().onErrorComplete().subscribe();
+                return Mono.empty();
             }));
         });
     }

@@ -1,6 +1,7 @@
 package io.redislock.spring.boot.internal.web;
 
 import io.netty.buffer.ByteBuf;
+import io.redislock.reactor.internal.kept.KeepingResponse;
 import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.work.RequestListener;
 import io.redislock.reactor.internal.work.RequestWork;
@@ -18,7 +19,7 @@ import reactor.core.publisher.Operators;
 import reactor.util.context.Context;
 
 /** Stands between the server and the handling of one request. */
-final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, RequestListener {
+final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, RequestListener, KeepingResponse {
 
     private final CoreSubscriber<? super Void> server;
     private final ServerHttpRequest request;
@@ -26,12 +27,13 @@ final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, Req
     private final boolean onNetty;
     private final DroppedBody responseBody = new DroppedBody();
     private final RequestWork work;
-    private final LeaseOwner locks = new LeaseOwner(this::abort);
+    private final LeaseOwner locks = LeaseOwner.of(this);
     private final Context context;
     private final AtomicBoolean signalled = new AtomicBoolean();
     private Subscription upstream = Operators.emptySubscription();
     private volatile boolean over;
     private volatile boolean hasLateBuffers;
+    private volatile boolean writingFile;
 
     RequestSubscriber(CoreSubscriber<? super Void> server, ServerHttpRequest request, ServerHttpResponse response,
             RequestWork work, boolean onNetty) {
@@ -52,7 +54,7 @@ final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, Req
 
     @Override
     public void cancel() {
-        response.beforeCommit(this::preventFutileWrite);
+        response.beforeCommit(() -> Mono.defer(this::preventFutileWrite));
         if (response.isCommitted()) {
             work.onCommit();
         }
@@ -83,12 +85,13 @@ final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, Req
      * is read to its end, because a cancel would drop them unreleased.
      */
     private Mono<Void> preventFutileWrite() {
-        boolean draining = hasLateBuffers && responseBody.tryDrain(work::stopWaiting);
-        if (!draining && response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE) != null) {
-            work.stopWaiting();
+        Mono<Void> drain = hasLateBuffers ? responseBody.prepareDrain() : null;
+        if (drain == null && response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE) == null) {
+            work.onCommit();
+        } else {
+            LastCommitAction.add(response, work::stopWaiting);
         }
-        work.onCommit();
-        return draining ? Mono.never() : Mono.empty();
+        return drain == null ? Mono.empty() : drain;
     }
 
     // ---- the application's side ------------------------------------------------------------------------------------
@@ -105,7 +108,8 @@ final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, Req
     }
 
     /** The exception handlers are cancelled too, so the server answers 500 or closes the connection. */
-    private void abort(Throwable loss) {
+    @Override
+    public void abort(Throwable loss) {
         upstream.cancel();
         onError(loss);
     }
@@ -165,12 +169,18 @@ final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, Req
      * response's type alone does not show them, because Spring 6 gives that type to any stream of buffers.
      */
     Mono<Void> onCommit() {
-        if (work.hasCalledLock() && response.getHeaders().getFirst(HttpHeaders.ACCEPT_RANGES) == null
+        writingFile = work.hasCalledLock() && response.getHeaders().getFirst(HttpHeaders.ACCEPT_RANGES) != null;
+        if (work.hasCalledLock() && !writingFile
                 && isOfServerSentEvents(response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE))
                 && isOfServerSentEvents(request.getHeaders().getFirst(HttpHeaders.ACCEPT))) {
             locks.giveUpTentativeLeases();
         }
         return responseBody;
+    }
+
+    @Override
+    public boolean isWritingFile() {
+        return writingFile;
     }
 
     @Override

@@ -6,100 +6,142 @@ import io.redislock.reactor.internal.kept.TransactionFinder.Owners;
 import io.redislock.reactor.internal.thread.CallingThread;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.CallerLookup;
+import io.redislock.reactor.internal.work.CoroutineThreadMarker;
 import io.redislock.reactor.internal.work.LockProtectingWork;
 import io.redislock.reactor.internal.work.WorkScope;
-import java.lang.StackWalker.StackFrame;
 import java.util.ArrayList;
+import java.util.Collection;
+import java.util.Collections;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
-import java.util.Set;
-import java.util.concurrent.ConcurrentHashMap;
+import java.util.WeakHashMap;
 import java.util.concurrent.Semaphore;
-import java.util.stream.Stream;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.PriorityOrdered;
 import org.springframework.transaction.TransactionDefinition;
 import org.springframework.transaction.support.ResourceHolder;
 import org.springframework.transaction.support.TransactionSynchronization;
 import org.springframework.transaction.support.TransactionSynchronizationManager;
+import reactor.core.Disposable;
 import reactor.core.scheduler.Schedulers;
 import reactor.util.context.ContextView;
 
 /**
  * Ends the {@link LeaseOwner} of a blocking transaction, before any callback after the commit can lock the same key.
  *
- * <p>The lock of a pipeline is not kept. Its work runs on another thread, and so is no part of the transaction.
+ * <p>The lock of a pipeline is not kept. Its work runs on another thread, and so is no part of the transaction. It may
+ * join a kept lease only if the transaction is known to wait for it.
+ *
+ * <p>After a checked exception in a commit or a rollback, Spring drops the callbacks without reporting the end. The
+ * thread notices that when it next needs this class. A timer looks meanwhile whether the manager has let go of the
+ * connection, or the thread has died.
  */
 public final class BlockingTransactionLocks implements TransactionSynchronization, PriorityOrdered {
 
-    private static final List<String> OPERATOR_PACKAGES =
-            List.of("reactor.core.", "io.redislock.reactor.", "io.redislock.spring.boot.internal.");
-    private static final Set<String> METHODS_OF_HOOKS =
-            Set.of("subscribe", "onSubscribe", "request", "onNext", "onComplete");
     /** Spring hides the callbacks of a suspended transaction, so these form a chain of their own. */
     private static final ThreadLocal<@Nullable BlockingTransactionLocks> INNERMOST = new ThreadLocal<>();
     /**
      * A call for several keys and a chain of bare handles acquire only their first key on the transaction's thread.
      * They are known by their scope, and by the subscriber of their {@code block()}. The chain's later handles may only
-     * join a lease. A pipeline's later work may not, because it could wait for the transaction's rows.
+     * join a lease. A pipeline's later work may not, because it could wait for the transaction's rows. The keys are
+     * weak, because such a subscriber retains its result.
      */
-    private static final Map<Object, Owners> BY_CALLER = new ConcurrentHashMap<>();
+    private static final Map<Object, Owners> BY_CALLER = Collections.synchronizedMap(new WeakHashMap<>());
+    /** How many open transactions have an entry there. All other calls are spared its monitor while there is none. */
+    private static final AtomicInteger WITH_CALLERS = new AtomicInteger();
 
-    private final LeaseOwner owner = new LeaseOwner(null);
+    private final LeaseOwner owner;
     private final @Nullable BlockingTransactionLocks outer;
-    private final List<Object> callers = new ArrayList<>();
+    private final AtomicBoolean hasCallers = new AtomicBoolean();
+    private final Disposable timer;
+    private volatile boolean endUnreported;
     private boolean suspended;
 
     private BlockingTransactionLocks(@Nullable BlockingTransactionLocks outer) {
+        Collection<Object> resources = TransactionSynchronizationManager.getResourceMap().values();
+        BooleanSupplier isOver = Resources.newEndCheck(resources);
+        Thread thread = Thread.currentThread();
         this.outer = outer;
+        this.owner = Resources.newOwner(resources);
+        this.timer = Resources.moment().repeat().any(tick -> !thread.isAlive() || isOver.getAsBoolean())
+                .subscribe(over -> abandon());
+        owner.allowFor(CoroutineThreadMarker.scopeOfCurrentThread());
+    }
+
+    public static boolean keepsLease(ContextView context, @Nullable Object subscriber) {
+        BlockingTransactionLocks innermost = INNERMOST.get();
+        Owners known = innermost != null || subscriber == null || WITH_CALLERS.get() == 0 ? null
+                : BY_CALLER.get(callerOf(context, CallerLookup.findLast(context, subscriber)));
+        for (LeaseOwner around : known == null ? ownersFrom(innermost) : known.all()) {
+            if (around.keepsLease()) {
+                return true;
+            }
+        }
+        return false;
     }
 
     public static Owners find(ContextView context, Object subscriber, String key) {
-        boolean keeps = canWrite() && !CallContext.isForPipeline(context);
-        if (!keeps && INNERMOST.get() == null && BY_CALLER.isEmpty()) {
+        boolean pipeline = CallContext.isForPipeline(context);
+        boolean keeps = !pipeline && canWrite();
+        BlockingTransactionLocks innermost = findInnermost();
+        if (!keeps && innermost == null && WITH_CALLERS.get() == 0) {
             return Owners.NONE;
         }
         Object last = CallerLookup.findLast(context, subscriber);
-        WorkScope call = CallContext.of(context).acquiringScope();
-        boolean bare = call == null && !CallContext.isForPipeline(context);
-        Object caller = bare ? last : call;
-        Owners known = CallerLookup.isJob(last) ? Owners.NONE : caller == null ? null : BY_CALLER.get(caller);
-        if (known != null && (!keeps || known.firstKeeps() || known == Owners.NONE)) {
+        if (CallerLookup.isJob(last)) {
+            return new Owners(ownersFrom(innermost), false, false);
+        }
+        Object caller = callerOf(context, last);
+        Owners known = WITH_CALLERS.get() == 0 ? null : BY_CALLER.get(caller);
+        if (known != null && (!keeps || known.firstKeeps())) {
             return known;
         }
         if (keeps) {
             refuseSnapshot(TransactionSynchronizationManager.getCurrentTransactionIsolationLevel(), key);
+            innermost = addUnlessCurrent(innermost);
         }
-        BlockingTransactionLocks innermost = keeps ? findOrAdd() : INNERMOST.get();
-        Owners found = new Owners(Stream.iterate(innermost, Objects::nonNull, inner -> inner.outer)
-                .map(transaction -> transaction.owner).toList(), keeps);
-        if (innermost != null && caller != null && !CallingThread.awaits(context) && (!bare || isBlockingOn(last))) {
-            innermost.callers.add(caller);
-            BY_CALLER.put(caller, bare ? new Owners(found.all(), false) : found);
+        if (innermost == null) {
+            return Owners.NONE;
+        }
+        boolean hasScope = CallContext.of(context).acquiringScope() != null;
+        CallerStack stack = hasScope && !pipeline || CallerLookup.isCoroutine(last) ? null : CallerStack.read();
+        boolean blocked = CallerStack.isOfBlock(last);
+        Owners found = new Owners(ownersFrom(innermost), keeps, stack == null || stack == CallerStack.UNDER_BLOCK
+                || stack == CallerStack.INDIRECTLY_UNDER_BLOCK && blocked);
+        if (hasScope && !CallingThread.awaits(context)) {
+            innermost.remember(caller, found);
+        } else if (!pipeline && blocked && stack == CallerStack.UNDER_BLOCK) {
+            // A shared pipeline has another last subscriber, and outlasts the block.
+            innermost.remember(caller, new Owners(found.all(), false, true));
         }
         return found;
     }
 
-    /**
-     * A shared pipeline has another last subscriber, and outlasts the block. One behind a sink or the application's
-     * code may be another thread's.
-     */
-    private static boolean isBlockingOn(Object last) {
-        return last.getClass().getName().startsWith("reactor.core.publisher.Blocking")
-                && StackWalker.getInstance().walk(frames -> frames
-                        .filter(frame -> isBlock(frame) || !isOfOperator(frame)).limit(1)
-                        .anyMatch(BlockingTransactionLocks::isBlock));
+    /** Reactor's {@code usingWhen} has no caller, because its lock is a pipeline's. */
+    private static @Nullable Object callerOf(ContextView context, Object last) {
+        WorkScope call = CallContext.of(context).acquiringScope();
+        return call != null || CallContext.isForPipeline(context) ? call : last;
     }
 
-    private static boolean isBlock(StackFrame frame) {
-        return frame.getClassName().startsWith("reactor.core.publisher.") && frame.getMethodName().startsWith("block");
+    private void remember(@Nullable Object caller, Owners owners) {
+        if (!owner.hasEnded() && hasCallers.compareAndSet(false, true)) {
+            WITH_CALLERS.incrementAndGet();
+        }
+        BY_CALLER.put(caller, owners);
     }
 
-    private static boolean isOfOperator(StackFrame frame) {
-        String type = frame.getClassName();
-        return !type.contains("Sink") && (OPERATOR_PACKAGES.stream().anyMatch(type::startsWith)
-                || METHODS_OF_HOOKS.contains(frame.getMethodName()));
+    private static List<LeaseOwner> ownersFrom(@Nullable BlockingTransactionLocks innermost) {
+        if (innermost == null) {
+            return List.of();
+        }
+        List<LeaseOwner> owners = new ArrayList<>(1);
+        for (BlockingTransactionLocks open = innermost; open != null; open = open.outer) {
+            owners.add(open.owner);
+        }
+        return owners;
     }
 
     /** The snapshot may be older than the lock. {@code SERIALIZABLE} fails instead, if all writers use it. */
@@ -112,31 +154,58 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
     }
 
     public static @Nullable LeaseOwner findKeeping() {
-        return canWrite() && !isAfterCommit() ? findOrAdd().owner : null;
-    }
-
-    /** Spring shows a transaction as active in these callbacks. One that they begin has a frame of its own. */
-    private static boolean isAfterCommit() {
-        return StackWalker.getInstance().walk(frames -> frames
-                .filter(frame -> frame.getClassName().startsWith("org.springframework.transaction.")).limit(1)
-                .anyMatch(frame -> frame.getMethodName().equals("invokeAfterCommit")));
+        return canWrite() && !CallerStack.isAfterCommit() ? addUnlessCurrent(findInnermost()).owner : null;
     }
 
     /** Returns the locks that this thread's current transaction keeps. */
     static List<LockProtectingWork> keptLocks() {
-        BlockingTransactionLocks innermost = INNERMOST.get();
+        BlockingTransactionLocks innermost = findInnermost();
         return innermost == null || innermost.suspended ? List.of() : innermost.owner.locks();
     }
 
-    private static BlockingTransactionLocks findOrAdd() {
+    /** Frees the keys of this thread's transactions whose end was not reported. */
+    public static void endUnreported() {
+        findInnermost();
+    }
+
+    private static @Nullable BlockingTransactionLocks findInnermost() {
         BlockingTransactionLocks innermost = INNERMOST.get();
-        if (innermost == null || innermost.suspended) {
-            innermost = new BlockingTransactionLocks(innermost);
-            TransactionSynchronizationManager.registerSynchronization(innermost);
-            TransactionSynchronizationManager.registerSynchronization(LostLockCommitVeto.INSTANCE);
+        while (innermost != null && (innermost.suspended ? innermost.endUnreported : !innermost.isRegistered())) {
+            innermost.abandon();
+            innermost = innermost.outer;
             INNERMOST.set(innermost);
         }
         return innermost;
+    }
+
+    private boolean isRegistered() {
+        return TransactionSynchronizationManager.isSynchronizationActive()
+                && TransactionSynchronizationManager.getSynchronizations().contains(this);
+    }
+
+    private static BlockingTransactionLocks addUnlessCurrent(@Nullable BlockingTransactionLocks innermost) {
+        if (innermost != null && !innermost.suspended) {
+            return innermost;
+        }
+        BlockingTransactionLocks added = new BlockingTransactionLocks(innermost);
+        TransactionSynchronizationManager.registerSynchronization(added);
+        TransactionSynchronizationManager.registerSynchronization(LostLockCommitVeto.INSTANCE);
+        INNERMOST.set(added);
+        return added;
+    }
+
+    private void abandon() {
+        endUnreported = true;
+        end(() -> { });
+    }
+
+    private void end(Runnable onReleased) {
+        CallingThread.reserveDuring(() -> owner.end().onErrorComplete().contextWrite(CallingThread::markAsAwaited)
+                .subscribe(null, null, onReleased));
+        if (hasCallers.getAndSet(false)) {
+            WITH_CALLERS.decrementAndGet();
+        }
+        timer.dispose();
     }
 
     /** {@code isActualTransactionActive()} is still true in the listeners that run after a transaction has ended. */
@@ -167,15 +236,22 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
 
     @Override
     public void resume() {
+        endUnreported();
         suspended = false;
+    }
+
+    @Override
+    public void beforeCommit(boolean readOnly) {
+        if (endUnreported) {
+            throw Resources.endedEarly();
+        }
     }
 
     /** A thread of the common pool that waited for a future would run other tasks, inside this transaction. */
     @Override
     public void afterCommit() {
         Semaphore released = new Semaphore(0);
-        CallingThread.reserveDuring(() -> owner.end().onErrorComplete().contextWrite(CallingThread::markAsAwaited)
-                .subscribe(null, null, released::release));
+        end(released::release);
         if (!Schedulers.isInNonBlockingThread()) {
             released.acquireUninterruptibly();
         }
@@ -186,7 +262,6 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
         if (INNERMOST.get() == this) {
             INNERMOST.set(outer);
         }
-        callers.forEach(BY_CALLER::remove);
         afterCommit();
     }
 }

@@ -34,6 +34,7 @@ enum LostLockCommitVeto implements TransactionExecutionListener, TransactionSync
 
     @Override
     public void beforeBegin(TransactionExecution transaction) {
+        BlockingTransactionLocks.endUnreported();
         WorkScope ofFunction = CallContext.of(Context.empty()).inheritedOrThreadScope();
         WorkScope ofCoroutine = CoroutineThreadMarker.scopeOfCurrentThread();
         if ((ofFunction != null || ofCoroutine != null) && transaction.isNewTransaction()

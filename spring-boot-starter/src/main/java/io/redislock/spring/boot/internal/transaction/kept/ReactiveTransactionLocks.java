@@ -2,14 +2,14 @@ package io.redislock.spring.boot.internal.transaction.kept;
 
 import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.kept.TransactionFinder.Owners;
-import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.LockProtectingWork;
 import io.redislock.spring.boot.internal.transaction.context.TransactionState;
-import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.PriorityOrdered;
 import org.springframework.transaction.reactive.TransactionContext;
@@ -34,9 +34,6 @@ import reactor.util.context.ContextView;
  */
 public final class ReactiveTransactionLocks implements TransactionSynchronization, PriorityOrdered {
 
-    private static final Duration MOMENT = Duration.ofSeconds(1);
-    private static final Duration LIMIT_OF_OTHER_MANAGERS = Duration.ofHours(1);
-
     /**
      * The locks of a context's transactions, innermost first, because Spring hides the callbacks of a suspended one.
      * As a resource, it follows that context into a fork and a loan.
@@ -46,10 +43,22 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
 
     final CommitCheck check = new CommitCheck(this::failIfLost);
 
-    private final LeaseOwner owner = new LeaseOwner(null);
+    private final LeaseOwner owner;
     private final Disposable.Composite timers = Disposables.composite();
     private final AtomicInteger completionsBegun = new AtomicInteger();
     private volatile boolean committing;
+
+    private ReactiveTransactionLocks(Collection<Object> resources) {
+        owner = Resources.newOwner(resources);
+        BooleanSupplier isOver = Resources.newEndCheck(resources);
+        endAfter(Resources.moment().repeat().any(tick -> isOver.getAsBoolean()));
+    }
+
+    public static boolean keepsLease(ContextView context) {
+        TransactionContext transaction = context.getOrDefault(TransactionContext.class, null);
+        return transaction != null && mayKeepLocks(transaction)
+                && openIn(transaction).stream().anyMatch(open -> open.owner.keepsLease());
+    }
 
     public static Owners find(ContextView context, String key) {
         TransactionContext transaction = context.getOrDefault(TransactionContext.class, null);
@@ -69,7 +78,7 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
                 owners.add(open.owner);
             }
         }
-        return new Owners(owners, keeping != null);
+        return new Owners(owners, keeping != null, true);
     }
 
     public static @Nullable LeaseOwner findKeeping(ContextView context) {
@@ -82,13 +91,12 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
         synchronized (callbacks) { // parallel branches share the set
             ReactiveTransactionLocks found = findIn(callbacks);
             if (found == null) {
-                found = new ReactiveTransactionLocks();
+                found = new ReactiveTransactionLocks(TransactionState.of(transaction).resources().values());
                 callbacks.add(found);
                 callbacks.add(found.check);
                 List<ReactiveTransactionLocks> open = openIn(transaction);
                 open.add(0, found);
                 transaction.getResources().put(Opened.class, new Opened(open));
-                found.watchConnection(transaction);
             }
             return found.owner;
         }
@@ -114,31 +122,18 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
         return open;
     }
 
-    private void watchConnection(TransactionContext transaction) {
-        List<Object> connections = new ArrayList<>(TransactionState.of(transaction).resources().values());
-        connections.removeIf(resource -> !Boolean.TRUE.equals(Resources.isInTransaction(resource)));
-        endAfter(connections.isEmpty() ? TimeSource.SYSTEM.delayThenLeaveTimerThread(LIMIT_OF_OTHER_MANAGERS)
-                : moment().repeat().any(tick -> connections.stream().map(Resources::isInTransaction)
-                        .anyMatch(Boolean.FALSE::equals)));
-    }
-
-    private static Mono<Long> moment() {
-        return TimeSource.SYSTEM.delayThenLeaveTimerThread(MOMENT);
-    }
-
     private void endAfter(Mono<?> signal) {
         timers.add(signal.flatMap(due -> afterCommit()).subscribe());
     }
 
     private void endSoonUnlessCommitting() {
         if (!committing) {
-            endAfter(moment().filter(tick -> !committing));
+            endAfter(Resources.moment().filter(tick -> !committing));
         }
     }
 
     private Mono<Void> failIfLost() {
-        return owner.hasEnded() ? Mono.error(new IllegalStateException(
-                "This transaction cannot commit, because its locks were released when it seemed to have ended"))
+        return owner.hasEnded() ? Mono.error(Resources.endedEarly())
                 : LockProtectingWork.findFirstLoss(owner.locks()).map(Mono::<Void>error).orElse(Mono.empty());
     }
 
@@ -169,6 +164,6 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
     @Override
     public Mono<Void> afterCompletion(int status) {
         return committing && status != STATUS_COMMITTED && completionsBegun.get() > 1
-                ? Mono.fromRunnable(() -> endAfter(moment())) : afterCommit();
+                ? Mono.fromRunnable(() -> endAfter(Resources.moment())) : afterCommit();
     }
 }
