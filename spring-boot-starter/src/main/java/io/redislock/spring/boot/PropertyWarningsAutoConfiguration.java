@@ -17,8 +17,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.factory.InitializingBean;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.config.BeanDefinition;
@@ -38,13 +36,13 @@ import org.springframework.context.annotation.Role;
 import org.springframework.core.env.Environment;
 import org.springframework.data.redis.connection.lettuce.LettuceConnectionFactory;
 
+import static io.redislock.spring.boot.internal.BlockingLog.LOG;
+
 /** Reports at startup the lock properties that probably do not mean what their author intended. */
 @AutoConfiguration
 @Import(LockedAutoConfiguration.class)
 @Lazy(false)
 class PropertyWarningsAutoConfiguration implements InitializingBean {
-
-    private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
 
     private final Environment environment;
     private final ObjectProvider<RedisLockProperties> properties;

@@ -1,23 +1,22 @@
 package io.redislock.spring.boot;
 
+import io.redislock.LocalHold;
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.inspection.TimeUntilFreeAfterRevoke;
 import java.security.Principal;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.Map;
-
-import io.redislock.LocalHold;
-import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.ReactiveRedisLocks;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
 import org.springframework.boot.actuate.endpoint.InvalidEndpointRequestException;
 import org.springframework.boot.actuate.endpoint.SecurityContext;
 import org.springframework.boot.actuate.endpoint.annotation.DeleteOperation;
 import org.springframework.boot.actuate.endpoint.annotation.Selector;
 import org.springframework.boot.actuate.endpoint.web.annotation.EndpointWebExtension;
 import reactor.core.publisher.Mono;
+
+import static io.redislock.spring.boot.internal.BlockingLog.LOG;
 
 /**
  * Adds {@code DELETE} operations, which revoke a lock, to the {@link RedisLocksEndpoint}. They are in a separate bean
@@ -26,7 +25,6 @@ import reactor.core.publisher.Mono;
 @EndpointWebExtension(endpoint = RedisLocksEndpoint.class)
 record RevokeEndpointExtension(ReactiveRedisLocks locks) {
 
-    private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
     /**
      * How long to wait for Redis to list the holders of a key that this instance could not revoke. The list is only a
      * hint in the response, so a Redis outage must not delay the response for long.

@@ -4,7 +4,6 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.OutageReporter;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.time.Duration;
 import java.util.Iterator;
 import java.util.LinkedHashSet;
@@ -16,6 +15,8 @@ import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
 
 /**
  * Deletes the locks of evicted cache entries in the background, whichever process holds them. The deletion tells a
@@ -42,7 +43,6 @@ final class CacheEvictionLoadLockDeleter {
     private static final int MAX_WAITING_PER_SERVER = 50_000;
     /** A late deletion is useful as long as the load holds its lock, which by default is one minute at most. */
     private static final Duration DELETION_TIMEOUT = Duration.ofMinutes(1);
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final LockStore store;
     private final OutageReporter outages;

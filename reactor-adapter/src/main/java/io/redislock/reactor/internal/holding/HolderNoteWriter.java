@@ -4,12 +4,13 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.HolderNote;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.store.LockStore;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
 
 /**
  * Writes each {@link HolderNote} to the key {@code <key>:redislock-holder-<hash of the owner value>}.
@@ -26,7 +27,6 @@ public final class HolderNoteWriter {
     static final Duration MIN_HOLD_TIME = Duration.ofSeconds(1);
 
     private static final int MAX_NOTES = 1_000;
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final String instanceName;
     private final LockStore store;

@@ -8,7 +8,6 @@ import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -18,13 +17,13 @@ import java.util.stream.Stream;
 import reactor.core.CoreSubscriber;
 import reactor.util.context.ContextView;
 
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
+
 /**
  * Sends attempts, and holds the collaborators that all leases use. A {@link HeldLease} refers to this one object
  * instead of to each collaborator, which keeps the lease small.
  */
 public final class LeaseServices {
-
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
 
     final LockStore store;
     final OwnerTokens ownerTokens;
@@ -62,7 +61,7 @@ public final class LeaseServices {
         this.releaseSender = new ReleaseSender(store, batcher, clock, shutdown, signals, events::onReleaseReply,
                 events::changed, throttle, replay);
         this.evictor = new CacheEvictionLoadLockDeleter(store, signals.outages(), events::changed, shutdown);
-        this.unconfirmedReleaseWarning = new AggregatedWarning(clock, LOG,
+        this.unconfirmedReleaseWarning = new AggregatedWarning(clock, LOCK_LOG,
                 "The release of the lock {} was not confirmed in time",
                 "The releases of {} more locks were not confirmed in time, the last being {}");
     }

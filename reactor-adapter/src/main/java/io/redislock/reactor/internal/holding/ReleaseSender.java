@@ -11,7 +11,6 @@ import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.OutageReporter.CallKind;
 import io.redislock.reactor.internal.store.StoreFailure;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -22,6 +21,8 @@ import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
 
 /**
  * Sends releases, and retries each until Redis confirms that it ran, the key has expired, or closing has finished. A
@@ -94,8 +95,6 @@ public final class ReleaseSender {
     private static final LockOptions RETRY_BACKOFF_OPTIONS = LockOptions.defaults()
             .retry(Long.MAX_VALUE, Duration.ofMillis(50)).maxRetryDelay(Duration.ofSeconds(1));
 
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
-
     private final LockStore store;
     private final SharedKeyCommandBatcher batcher;
     private final TimeSource clock;
@@ -122,7 +121,7 @@ public final class ReleaseSender {
         this.onGivenUp = onGivenUp;
         this.replay = replay;
         this.throttle = throttle;
-        this.givenUpWarning = new AggregatedWarning(clock, LOG,
+        this.givenUpWarning = new AggregatedWarning(clock, LOCK_LOG,
                 "The lock {} could not be released and is left to its expiry",
                 "{} more locks could not be released and are left to their expiry, the last being {}");
     }
@@ -156,7 +155,7 @@ public final class ReleaseSender {
     private void logGivenUp(String key) {
         if (shutdown.isTerminated()) {
             // Closing reports all unfinished background releases in a single warning.
-            LOG.debug("Closing leaves the lock {} to its expiry", WireText.shown(key));
+            LOCK_LOG.debug("Closing leaves the lock {} to its expiry", WireText.shown(key));
         } else {
             unfinishedBackgroundReleases.decrementAndGet();
             givenUpWarning.warnOrCountForSummary(key);
@@ -167,7 +166,7 @@ public final class ReleaseSender {
         givenUpWarning.logSummaryAndStopTimer();
         int unfinishedCount = unfinishedBackgroundReleases.get();
         if (unfinishedCount > 0) {
-            LOG.warn("Locks that could not be released within closeTimeout are left to their expiry: {} in all",
+            LOCK_LOG.warn("Locks that could not be released within closeTimeout are left to their expiry: {} in all",
                     unfinishedCount);
         }
     }

@@ -1,16 +1,15 @@
 package io.redislock.reactor.internal.holding;
 
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.time.Duration;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
 
 /**
  * Logs one warning if closing cancels work that has the option {@code finishOnCancel}. Users expect such work to
  * finish, but closing cancels all work after {@code drainTimeout}.
  */
 public final class WorkCancelledByCloseWarning {
-
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private int lockCount;
     private String lastKey = "";

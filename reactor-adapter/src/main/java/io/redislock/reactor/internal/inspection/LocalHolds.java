@@ -8,7 +8,6 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.holding.Drain;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.operator.Steps;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.work.ActivityAwaitedAfterCancel;
 import java.time.Duration;
@@ -20,6 +19,8 @@ import java.util.function.Function;
 import java.util.stream.Stream;
 import reactor.util.context.ContextView;
 
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
+
 /** Lists and revokes the leases of one {@code ReactiveRedisLocks}, and lets listeners look up their age. */
 public final class LocalHolds {
 
@@ -28,8 +29,6 @@ public final class LocalHolds {
      * locks that a drain waits for, the consumer gets the key of the oldest.
      */
     public static final String ON_WORK_TO_DRAIN = LocalHolds.class.getName() + ".onWorkToDrain";
-
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final LockTable table;
 

@@ -4,7 +4,6 @@ import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.ProcessQueueStore;
 import io.redislock.reactor.internal.store.Unavailable;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.FailedFeatureRetryBackoff;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -16,6 +15,8 @@ import java.util.concurrent.atomic.AtomicReferenceArray;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Exceptions;
 import reactor.util.context.ContextView;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
 
 /**
  * Creates this process's nodes, and holds what is common to all queues: the names of their keys, the limit on nodes,
@@ -39,7 +40,6 @@ public final class CrossProcessQueueManager {
      */
     private static final char RANK_SEPARATOR = '/';
     private static final int MAX_RECENT_KEYS = 1024;
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     final TimeSource time;
     private final LockStore store;

@@ -1,7 +1,6 @@
 package io.redislock.reactor.internal.spare;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.Iterator;
@@ -16,6 +15,8 @@ import reactor.core.Disposable;
 import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
 
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
+
 /**
  * A thread pool for tasks that hold a lock and cannot wait for their usual scheduler. It grows up to a limit, and never
  * rejects a task. Idle threads end soon, so the pool need not be closed.
@@ -25,7 +26,6 @@ import reactor.core.scheduler.Schedulers;
  */
 public final class SpareThreadPool implements Scheduler {
 
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
     /** A blocking function may make several calls in a row, which would otherwise each start a new thread. */
     private static final Duration KEEP_ALIVE_TIME = Duration.ofMillis(100);
     private static final Duration THREAD_START_RETRY_DELAY = Duration.ofSeconds(1);
@@ -115,7 +115,7 @@ public final class SpareThreadPool implements Scheduler {
             try {
                 task.run();
             } catch (Throwable thrown) {
-                LOG.warn("A task on a spare thread threw", thrown);
+                LOCK_LOG.warn("A task on a spare thread threw", thrown);
             }
         }
     }

@@ -162,8 +162,7 @@ public final class OnDemandThreadScheduler implements Scheduler {
         try {
             task.run();
         } catch (Throwable thrown) {
-            AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks")
-                    .warn("A task on " + Thread.currentThread().getName() + " threw", thrown);
+            AsyncLogger.LOG.warn("A task on " + Thread.currentThread().getName() + " threw", thrown);
         }
     }
 

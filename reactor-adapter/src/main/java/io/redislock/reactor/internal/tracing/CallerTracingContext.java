@@ -1,6 +1,5 @@
 package io.redislock.reactor.internal.tracing;
 
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.thread.EventLoopBudget;
 import io.redislock.reactor.internal.thread.LibraryThreads;
 import io.redislock.reactor.internal.thread.OffloadedTask;
@@ -8,6 +7,8 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 import reactor.core.scheduler.Schedulers;
 import reactor.util.context.ContextView;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
 
 /**
  * Remembers the trace that is current when a caller subscribes, so that code can run in it later on another thread.
@@ -25,7 +26,6 @@ import reactor.util.context.ContextView;
  */
 public final class CallerTracingContext {
 
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
     /**
      * The code to run is not yet known when the trace is captured, so the agent wraps {@link #STEP_RUNNER}, which runs
      * what it finds here. This is a thread-local because several threads may run code in the same trace at once.
@@ -112,7 +112,7 @@ public final class CallerTracingContext {
     }
 
     private static void logHookFailure(RuntimeException thrown) {
-        LOG.debug("A schedule hook threw, so a call goes on without it: {}", thrown.toString());
+        LOCK_LOG.debug("A schedule hook threw, so a call goes on without it: {}", thrown.toString());
     }
 
     private static void runPendingStep() {

@@ -4,7 +4,6 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.spare.SpareThreadPool;
 import io.redislock.reactor.internal.spare.SpareThreadPoolRegistry;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.PerSubjectThrottle;
@@ -20,6 +19,8 @@ import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.scheduler.Scheduler;
 import reactor.core.scheduler.Schedulers;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
 
 /**
  * A task, such as a blocking function, that already holds its lock and is waiting for a thread. A long wait is logged,
@@ -163,7 +164,6 @@ final class QueuedLockHolderTask implements Disposable {
     /** Counts the waiting tasks that one scheduler has started, which shows whether its queue is moving. */
     private static final class SchedulerBacklogMonitor {
 
-        private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
         @GuardedBy("itself")
         private static final Map<Scheduler, SchedulerBacklogMonitor> BY_SCHEDULER = new WeakHashMap<>();
 
@@ -179,7 +179,7 @@ final class QueuedLockHolderTask implements Disposable {
 
         void warnOfLongWait(Scheduler scheduler, String key, Duration waited) {
             if (warningRateLimit.tryAcquire("backlog")) {
-                LOG.warn("A call on the lock {} has waited {} ms for a thread, and keeps what it has acquired. {}",
+                LOCK_LOG.warn("A call on the lock {} has waited {} ms for a thread, and keeps what it has acquired. {}",
                         WireText.shown(key), waited.toMillis(), describeRemedy(scheduler));
             }
         }

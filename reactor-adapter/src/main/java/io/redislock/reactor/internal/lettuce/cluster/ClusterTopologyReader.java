@@ -12,7 +12,6 @@ import io.redislock.reactor.internal.lettuce.command.Redirection;
 import io.redislock.reactor.internal.lettuce.connection.HiddenField;
 import io.redislock.reactor.internal.lettuce.connection.OptionsMirroringClient;
 import io.redislock.reactor.internal.lettuce.connection.RedisEndpointConnector;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.thread.LibraryThreads;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -27,6 +26,8 @@ import java.util.stream.Stream;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
+
 /**
  * Connects to the nodes of a Cluster and reads their views of the topology.
  *
@@ -40,8 +41,6 @@ final class ClusterTopologyReader {
      * with the Cluster.
      */
     private static final int SAMPLE_SIZE = 3;
-
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final RedisClusterClient cluster;
     private final RedisClient client;

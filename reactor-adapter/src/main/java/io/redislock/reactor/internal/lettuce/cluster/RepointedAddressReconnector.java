@@ -3,7 +3,6 @@ package io.redislock.reactor.internal.lettuce.cluster;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
 import io.redislock.reactor.internal.lettuce.connection.RedisEndpointConnector;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.FailedFeatureRetryBackoff;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -12,6 +11,8 @@ import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
 import reactor.core.publisher.Mono;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
 
 /**
  * Replaces a working connection whose address now leads to another node, as a DNS name does after a failover. The old
@@ -33,8 +34,6 @@ final class RepointedAddressReconnector {
      */
     private static final Duration MIN_CHECK_INTERVAL = Duration.ofSeconds(1);
     private static final Duration CHECK_TIMEOUT = Duration.ofSeconds(5);
-
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final ClusterTopologyReader topologyReader;
     private final Map<String, PrimaryConnection> connections;

@@ -1,7 +1,6 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
@@ -15,6 +14,8 @@ import reactor.core.publisher.MonoSink;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
+
 /**
  * Fails one call of {@code connect()} at its first {@code LinkageError}, and closes what that call has opened.
  *
@@ -24,8 +25,6 @@ import reactor.util.context.ContextView;
  * the failure of one server among several.
  */
 public final class FirstConnect {
-
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     /** The latest comes first, because it may own the earlier ones. */
     @GuardedBy("this")

@@ -2,7 +2,6 @@ package io.redislock.reactor.internal.lettuce.connection;
 
 import io.redislock.reactor.internal.lettuce.loop.EventLoopWatchdog;
 import io.redislock.reactor.internal.store.OutageReporter;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -11,6 +10,8 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
 
 /**
  * Makes {@link OverlappingAttempts} at a new connection to Redis while the existing one is stuck. A connection is
@@ -28,8 +29,6 @@ final class StuckConnectionReconnector {
      * next reply stops the reconnecting.
      */
     private static final Duration MAX_SILENCE = Duration.ofMillis(500);
-
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final Mono<?> connectAttempt;
     private final BooleanSupplier awaitsReplies;

@@ -4,7 +4,6 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.netty.util.concurrent.EventExecutor;
 import io.netty.util.concurrent.EventExecutorGroup;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.thread.EventLoopBudget;
 import io.redislock.reactor.internal.time.PerSubjectThrottle;
 import io.redislock.reactor.internal.time.TimeSource;
@@ -18,6 +17,8 @@ import java.util.concurrent.Future;
 import java.util.concurrent.RejectedExecutionException;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
 
 /**
  * Notices that the event loop of a connection is blocked, and logs the stack trace of the code that blocks it.
@@ -37,7 +38,6 @@ public final class EventLoopWatchdog {
     /** A running thread gets more time than a waiting one, because it may just be loading classes. */
     private static final int MAX_TICKS_WHILE_RUNNING = 7;
 
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
     /** One loop may have several watchdogs. */
     private static final Set<EventLoopWatchdog> BLOCKED = ConcurrentHashMap.newKeySet();
     private static final PerSubjectThrottle WARNING_LIMIT = new PerSubjectThrottle(TimeSource.SYSTEM,

@@ -9,7 +9,6 @@ import io.redislock.reactor.internal.lettuce.command.ReplyType;
 import io.redislock.reactor.internal.lettuce.command.StoreRequest;
 import io.redislock.reactor.internal.store.KeyChangeSubscriptions;
 import io.redislock.reactor.internal.store.KeyWatcher;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.FailedFeatureRetryBackoff;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -23,6 +22,8 @@ import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
 
 /**
  * Reports changes of keys through Pub/Sub while the main connection to a server has no tracking. Each process publishes
@@ -38,8 +39,6 @@ public final class PubSubFallbackWaiterNotifier {
 
     /** How long a Pub/Sub connection must work before the backoff between reconnects is reset. */
     private static final Duration MIN_STABLE_DURATION = Duration.ofSeconds(3);
-
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final Mono<StatefulRedisConnection<String, String>> openConnection;
     private final boolean cluster;

@@ -12,7 +12,6 @@ import io.redislock.reactor.internal.lettuce.replicas.WaitCommandConnection.Wait
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.store.ReplicaWaitOutcome;
 import io.redislock.reactor.internal.store.StoreFailure;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.thread.LibraryThreads;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.Deadlines;
@@ -28,6 +27,8 @@ import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.MonoSink;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
 
 /**
  * Waits for replicas to acknowledge the writes of one session, one batch at a time. Each write has its own timeout.
@@ -60,8 +61,6 @@ final class ReplicaWaitBatcher {
     private static final long RETRY_DELAY_STEP_MILLIS = 50;
     private static final long MAX_RETRY_DELAY_MILLIS = 500;
     private static final String NO_REPLY_MESSAGE = "Redis has not answered WAIT";
-
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final Connections connections;
     private final SocketSession session;

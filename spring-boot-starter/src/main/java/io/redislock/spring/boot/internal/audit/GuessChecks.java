@@ -1,7 +1,5 @@
 package io.redislock.spring.boot.internal.audit;
 
-import static io.redislock.spring.boot.internal.audit.OptionalBeans.namesOf;
-
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.spring.boot.internal.HiddenFields;
@@ -19,6 +17,8 @@ import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.core.KotlinDetector;
 import org.springframework.scheduling.annotation.ScheduledAnnotationBeanPostProcessor;
 import org.springframework.util.ClassUtils;
+
+import static io.redislock.spring.boot.internal.audit.OptionalBeans.namesOf;
 
 /**
  * Checks the guesses about other libraries' internals whose failure would silently switch a protection off. A wrong one
@@ -63,7 +63,7 @@ record GuessChecks(ConfigurableListableBeanFactory beans, Refusals refusals) {
         if (needed) {
             refusals.add(finding);
         } else {
-            AsyncLogger.of(ReactiveRedisLocks.class).error("{}", finding.getMessage());
+            AsyncLogger.LOG.error("{}", finding.getMessage());
         }
     }
 

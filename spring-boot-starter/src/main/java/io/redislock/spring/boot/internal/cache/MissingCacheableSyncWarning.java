@@ -1,15 +1,12 @@
 package io.redislock.spring.boot.internal.cache;
 
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.ReactiveRedisLocks;
 import java.lang.reflect.Method;
 import java.util.Collection;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
 import org.reactivestreams.Publisher;
 import org.springframework.cache.annotation.AnnotationCacheOperationSource;
 import org.springframework.cache.interceptor.CacheOperation;
@@ -19,13 +16,13 @@ import org.springframework.core.KotlinDetector;
 import org.springframework.util.ReflectionUtils;
 import org.springframework.util.StringUtils;
 
+import static io.redislock.spring.boot.internal.BlockingLog.LOG;
+
 /**
  * Warns of a reactive {@code @Cacheable} method that lacks {@code sync = true}, although its cache is listed by name in
  * {@code redislock.single-flight-caches}. Without {@code sync}, every caller that misses loads the value itself.
  */
 final class MissingCacheableSyncWarning {
-
-    private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
 
     private final Set<String> cacheNames;
     private final boolean anyCacheNamed;

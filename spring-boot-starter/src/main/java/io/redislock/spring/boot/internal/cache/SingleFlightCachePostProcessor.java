@@ -1,17 +1,17 @@
 package io.redislock.spring.boot.internal.cache;
 
-import io.redislock.reactor.ReactiveRedisLocks;
 import java.lang.reflect.Modifier;
 import java.util.Arrays;
 import java.util.Set;
 import org.aopalliance.intercept.MethodInterceptor;
-import org.apache.commons.logging.LogFactory;
 import org.springframework.aop.Advisor;
 import org.springframework.aop.framework.autoproxy.AbstractBeanFactoryAwareAdvisingPostProcessor;
 import org.springframework.aop.support.NameMatchMethodPointcutAdvisor;
 import org.springframework.cache.Cache;
 import org.springframework.cache.CacheManager;
 import org.springframework.util.ClassUtils;
+
+import static io.redislock.spring.boot.internal.BlockingLog.LOG;
 
 /**
  * Proxies each {@link CacheManager} bean, so that it returns single-flight wrappers of the selected caches. The proxy
@@ -58,7 +58,7 @@ public final class SingleFlightCachePostProcessor extends AbstractBeanFactoryAwa
     private static boolean canBeProxied(Class<?> manager) {
         if (Modifier.isFinal(manager.getModifiers()) || Arrays.stream(manager.getMethods()).anyMatch(method ->
                 Modifier.isFinal(method.getModifiers()) && method.getDeclaringClass() != Object.class)) {
-            LogFactory.getLog(ReactiveRedisLocks.class).warn("redislock.single-flight-caches does not apply to "
+            LOG.warn("redislock.single-flight-caches does not apply to "
                     + manager.getName() + ": the class or a public method is final. In Kotlin, make them open.");
             return false;
         }

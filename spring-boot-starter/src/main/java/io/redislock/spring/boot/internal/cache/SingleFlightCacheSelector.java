@@ -1,18 +1,17 @@
 package io.redislock.spring.boot.internal.cache;
 
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.springframework.cache.Cache;
 import org.springframework.cache.transaction.TransactionAwareCacheDecorator;
 import org.springframework.data.redis.cache.RedisCache;
 
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
+
 /** Wraps the caches that {@code redislock.single-flight-caches} selects. */
 final class SingleFlightCacheSelector {
 
-    private static final AsyncLogger LOG = AsyncLogger.of(ReactiveRedisLocks.class);
     /**
      * The caches that {@code *} leaves out, because local entries need no distributed lock. JCache may be distributed,
      * but has no asynchronous loads. The classes are listed by name because their libraries are optional.

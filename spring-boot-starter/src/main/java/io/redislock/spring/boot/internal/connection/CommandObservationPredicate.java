@@ -6,13 +6,12 @@ import io.lettuce.core.tracing.LettuceObservationContext;
 import io.lettuce.core.tracing.MicrometerTracing;
 import io.micrometer.observation.Observation;
 import io.micrometer.observation.ObservationPredicate;
-import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.connection.UntracedSentinelCommand;
 import java.util.function.Supplier;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
+
+import static io.redislock.spring.boot.internal.BlockingLog.LOG;
 
 /**
  * Decides which Redis commands of the locks are observed and traced. Lettuce cannot disable tracing for one command or
@@ -22,8 +21,6 @@ import org.jspecify.annotations.Nullable;
  *     are.
  */
 public record CommandObservationPredicate(boolean enabled) implements ObservationPredicate {
-
-    private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
 
     /**
      * Lettuce's own {@link MicrometerTracing} tells this predicate which command is being traced, but Spring Data's

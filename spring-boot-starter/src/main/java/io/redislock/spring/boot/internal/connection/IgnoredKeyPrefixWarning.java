@@ -4,11 +4,11 @@ import io.redislock.internal.protocol.KeyChange;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.internal.advice.MockDetector;
 import java.util.List;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.SmartInitializingSingleton;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
+
+import static io.redislock.spring.boot.internal.BlockingLog.LOG;
 
 /**
  * Warns at startup if {@code redislock.key-prefix} is set, but the application's own locks bean has replaced the
@@ -17,7 +17,6 @@ import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 public record IgnoredKeyPrefixWarning(String keyPrefix, ConfigurableListableBeanFactory beans)
         implements SmartInitializingSingleton {
 
-    private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
     /** The class is in an optional dependency. */
     private static final String IN_MEMORY_LOCKS = "io.redislock.test.InMemoryLocks";
 

@@ -3,10 +3,10 @@ package io.redislock.spring.boot.internal.connection;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.SmartInitializingSingleton;
+
+import static io.redislock.spring.boot.internal.BlockingLog.LOG;
 
 /**
  * Warns at startup if an application's own locks bean ignores {@code redislock.replicas} or
@@ -17,8 +17,6 @@ import org.springframework.beans.factory.SmartInitializingSingleton;
 public record IgnoredReplicasWarning(int replicas, boolean connectedReplicas,
         ObjectProvider<ReactiveRedisLocks> locks)
         implements SmartInitializingSingleton {
-
-    private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
 
     @Override
     public void afterSingletonsInstantiated() {

@@ -1,14 +1,13 @@
 package io.redislock.spring.boot.internal.locked;
 
-import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.internal.advice.ProxyIntrospection;
 import io.redislock.spring.boot.internal.transaction.TransactionAdvisors;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
 import org.springframework.aop.Advisor;
 import org.springframework.aop.framework.AdvisedSupport;
 import org.springframework.beans.factory.config.SmartInstantiationAwareBeanPostProcessor;
 import org.springframework.core.Ordered;
+
+import static io.redislock.spring.boot.internal.BlockingLog.LOG;
 
 /**
  * Installs {@link LockedAdviceChainFactory} in every proxy that has locks or transactions, unless it is frozen. That
@@ -17,8 +16,6 @@ import org.springframework.core.Ordered;
  */
 public record LockedAdviceChainFactoryInstaller(int order)
         implements SmartInstantiationAwareBeanPostProcessor, Ordered {
-
-    private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
 
     @Override
     public int getOrder() {

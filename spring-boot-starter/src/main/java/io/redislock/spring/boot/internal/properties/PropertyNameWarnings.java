@@ -1,7 +1,6 @@
 package io.redislock.spring.boot.internal.properties;
 
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.ReactiveRedisLocks;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
@@ -10,20 +9,19 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
 import org.springframework.boot.context.properties.source.ConfigurationPropertyName;
 import org.springframework.boot.context.properties.source.ConfigurationPropertySource;
 import org.springframework.boot.context.properties.source.ConfigurationPropertySources;
 import org.springframework.boot.context.properties.source.IterableConfigurationPropertySource;
 import org.springframework.core.env.Environment;
 
+import static io.redislock.spring.boot.internal.BlockingLog.LOG;
+
 /** Warns of properties that seem meant for the locks, but are ignored because their name or prefix is wrong. */
 public final class PropertyNameWarnings {
 
     public static final ConfigurationPropertyName PREFIX = ConfigurationPropertyName.of("redislock");
 
-    private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
     /**
      * Matches a name whose prefix resembles {@code redislock}, such as {@code spring.redis-lock.expiry}, after
      * {@link #toLowerCaseAlphanumeric}. Group 1 is a leading Actuator part, if any. Group 2 is the text after

@@ -2,19 +2,17 @@ package io.redislock.spring.boot.internal.properties;
 
 import io.redislock.internal.protocol.KeyChange;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
 import io.redislock.spring.boot.internal.Refusals;
 import java.time.Duration;
 import java.util.regex.Pattern;
-import org.apache.commons.logging.Log;
-import org.apache.commons.logging.LogFactory;
 import org.jspecify.annotations.Nullable;
+
+import static io.redislock.spring.boot.internal.BlockingLog.LOG;
 
 /** Finds property values that are valid, but probably not what their author intended. */
 public final class PropertyValueChecks {
 
-    private static final Log LOG = LogFactory.getLog(ReactiveRedisLocks.class);
     private static final Pattern NONZERO_NUMBER = Pattern.compile("\\+?0*[1-9]\\d*");
     private static final Pattern BELOW_1000 = Pattern.compile("\\+?0*[1-9]\\d{0,2}");
     /** Matches the long durations. For the others, such as a retry delay, less than a second is ordinary. */
