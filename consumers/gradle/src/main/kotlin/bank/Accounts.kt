@@ -12,12 +12,10 @@ class Accounts(private val ledger: Ledger) {
         ledger.add(id, amount)
     }
 
-    // snippet: locked-transfer
     @Locked(keys = ["'account:' + #from", "'account:' + #to"])
     @Transactional
     suspend fun transfer(from: String, to: String, amount: Long) {
         ledger.add(to, amount)
         ledger.add(from, -amount)
     }
-    // end
 }

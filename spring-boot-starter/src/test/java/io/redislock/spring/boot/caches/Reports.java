@@ -26,7 +26,6 @@ record Reports(ReactiveRedisLocks locks, ReactiveRedisTemplate<String, String> r
                         .delayUntil(built -> redis.opsForValue().set(key, built, Duration.ofMinutes(10))));
     }
 
-    // snippet: flight-versioned
     Mono<String> currentReport(String tenant, String id) {
         return redis.opsForValue().get("version:" + tenant + ":" + id).defaultIfEmpty("0")
                 .flatMap(version -> report(tenant, id + ":v" + version));
@@ -35,7 +34,6 @@ record Reports(ReactiveRedisLocks locks, ReactiveRedisTemplate<String, String> r
     Mono<Long> evict(String tenant, String id) {
         return redis.opsForValue().increment("version:" + tenant + ":" + id);
     }
-    // end
 
     // snippet: flight-anyway
     Mono<String> reportAtAnyCost(String tenant, String id) {
