@@ -12,8 +12,8 @@ import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.flight.SingleFlightRegistry;
-import io.redislock.reactor.internal.holding.Drain;
 import io.redislock.reactor.internal.holding.CallbackThreadChooser;
+import io.redislock.reactor.internal.holding.Drain;
 import io.redislock.reactor.internal.holding.HolderNoteWriter;
 import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
@@ -29,9 +29,9 @@ import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.usingwhen.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.EnclosingRequest;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
-import io.redislock.reactor.internal.work.RequestWork;
 import io.redislock.reactor.internal.work.ThreadLocalRestoringSubscriber;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -230,8 +230,11 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         if (options.isFenced()) {
             lockKey.companion(); // throws if the key cannot have one
         }
-        return Mono.deferContextual(context ->
-                RequestWork.admit(context, time, acquisitionForOwner(context, lockKey, options, emptyWhenBusy)));
+        return Mono.deferContextual(context -> {
+            Mono<RedisLock> acquisition = acquisitionForOwner(context, lockKey, options, emptyWhenBusy);
+            EnclosingRequest request = EnclosingRequest.of(context);
+            return request == null ? acquisition : request.admit(context, time, acquisition);
+        });
     }
 
     private Mono<RedisLock> acquisitionForOwner(ContextView context, LockKey lockKey, LockOptions options,

@@ -7,6 +7,7 @@ import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.kept.AcquisitionInOwners;
+import io.redislock.reactor.internal.kept.Awaiter;
 import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.store.Unavailable;
@@ -15,11 +16,13 @@ import io.redislock.reactor.internal.usingwhen.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.waiting.Waiter;
 import io.redislock.reactor.internal.work.CallContext;
-import io.redislock.reactor.internal.work.CallerLookup;
+import io.redislock.reactor.internal.work.EnclosingLocks;
+import io.redislock.reactor.internal.work.EnclosingRequest;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
+import io.redislock.reactor.internal.work.LeaderTerm;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
-import io.redislock.reactor.internal.work.RequestWork;
-import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.reactor.internal.work.UpcomingWork;
+import io.redislock.reactor.internal.work.WorkKind;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
@@ -56,7 +59,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
         CallContext call = CallContext.of(context);
         boolean inWork = call.isInsideRunningWork();
         boolean nested = inWork || AcquisitionInOwners.transactions().keepsLease(context, subscriber);
-        WorkScope acquiringScope = call.acquiringScope();
+        UpcomingWork acquiringScope = call.acquiringScope();
         if (acquiringScope != null) {
             acquiringScope.setClockAndShutdownCheck(engine, nested);
         }
@@ -72,7 +75,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
                     isFirstBusy.getAndSet(false), engine.time().nanoTime()));
         }
         AcquisitionInOwners.transactions().beforeAcquisition(context, options);
-        WorkScope enclosing = call.enclosingRunningScope();
+        var enclosing = call.enclosingRunningScope();
         Mono<LockHandle> ownLease = acquire(multiKeyPart != null);
         if (nested && !inWork) {
             ownLease = ownLease.contextWrite(CallContext::asAwaitedByRunningWork);
@@ -97,7 +100,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
         if (response != null) {
             Disposable.Swap wait = Disposables.swap();
             waiter.addWaitingCallback(() -> {
-                if (!CallerLookup.isJob(CallerLookup.findLast(context, subscriber))) {
+                if (!new Awaiter(context, subscriber).isJob()) {
                     wait.update(response.onCallWaiting());
                 }
             });
@@ -130,7 +133,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
      * A reentrant call gets its lock at once, so its work starts on the stack of all the calls around it. That stack
      * would overflow. A caller of {@code BlockingLocks} runs the work itself, after the acquisition has returned.
      */
-    private Mono<RedisLock> onFreshStackIfDeep(Mono<RedisLock> joined, WorkScope enclosing, ContextView context) {
+    private Mono<RedisLock> onFreshStackIfDeep(Mono<RedisLock> joined, EnclosingLocks enclosing, ContextView context) {
         boolean deep = (enclosing.countReentrantCalls() + 1) % REENTRANT_CALLS_PER_STACK == 0;
         return deep && !CallingThread.awaits(context)
                 ? engine.time().delayThenLeaveTimerThread(Duration.ZERO).then(joined) : joined;
@@ -153,7 +156,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
      * so that the shutdown waits for it. If the shutdown rejects a job, the error is delayed until the term has ended,
      * because it would fail the leader's whole pipeline, and so cancel the jobs that are still running.
      */
-    private Mono<RedisLock> coordinateLeaderJob(Mono<RedisLock> lock, WorkScope term,
+    private Mono<RedisLock> coordinateLeaderJob(Mono<RedisLock> lock, LeaderTerm term,
             CallContext.@Nullable MultiKeyCallbacks multiKeyPart, ContextView context) {
         return lock.map(job -> ((LockHandle) job).asJobOfLeader()).onErrorResume(
                 error -> error instanceof LockUnavailableException && shutdown.mustRejectAcquisition(false), error -> {
@@ -181,7 +184,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
             }
             return;
         }
-        WorkScope scope = CallContext.of(context).acquiringScope();
+        UpcomingWork scope = CallContext.of(context).acquiringScope();
         if (scope == null) {
             ((LockHandle) lock).onUsed();
             joinRequest((LockHandle) lock, context);
@@ -192,16 +195,11 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
 
     /** A handle has no {@code WorkProtocol} to do this. */
     private void joinRequest(LockHandle lock, ContextView context) {
-        RequestWork request = RequestWork.of(context);
-        if (request == null) {
-            return;
-        }
-        ReactorUsingWhen owner = ReactorUsingWhen.of(context);
-        if (owner == null) {
-            request.markBegun();
-        } else {
-            lock.disposeAfterRelease(
-                    request.track(lock.key(), options.expiry(), engine.time(), options, owner.hasSingleResult(), null));
+        EnclosingRequest request = EnclosingRequest.of(context);
+        if (request != null) {
+            ReactorUsingWhen owner = ReactorUsingWhen.of(context);
+            lock.disposeAfterRelease(request.track(new EnclosingRequest.Work(owner == null ? WorkKind.BARE_HANDLE
+                    : owner.kind(), lock.key(), options, false, options.expiry(), engine.time(), null)));
         }
     }
 

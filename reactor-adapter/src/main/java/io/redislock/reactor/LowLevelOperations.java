@@ -26,7 +26,7 @@ import io.redislock.reactor.internal.usingwhen.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.ExpectedLockDeletionMarker;
-import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.reactor.internal.work.LeaderTerm;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -143,7 +143,7 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
         }
     }
 
-    private <T> Mono<T> refusal(LockKey key, @Nullable WorkScope term, ContextView context) {
+    private <T> Mono<T> refusal(LockKey key, @Nullable LeaderTerm term, ContextView context) {
         Throwable closed = Unavailable.closed(key);
         return term == null ? Mono.error(closed)
                 : UsingWhenLocksToRelease.abortEnclosingAcquisitionsNow(context,

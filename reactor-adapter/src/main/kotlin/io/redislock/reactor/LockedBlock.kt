@@ -4,8 +4,8 @@ import io.redislock.LockLostException
 import io.redislock.LockOptions
 import io.redislock.RedisLockException
 import io.redislock.reactor.internal.composed.LeaderElection
+import io.redislock.reactor.internal.work.EnclosingRequest
 import io.redislock.reactor.internal.work.GuardedWork
-import io.redislock.reactor.internal.work.RequestWork
 import io.redislock.reactor.internal.work.SingleLockGuard
 import io.redislock.reactor.internal.work.WorkEnd
 import io.redislock.reactor.internal.work.WorkProtocol
@@ -88,10 +88,10 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
         ofBlock?.addSuppressed(ofLock)
     }
     steps.conclude(ofBlock, ofLock)?.let { failure ->
-        RequestWork.discard(caller.reactor(), result, false)
+        EnclosingRequest.discard(caller.reactor(), result, false)
         throw failure
     }
-    result?.let { RequestWork.onResult(caller.reactor(), it) }
+    result?.let { EnclosingRequest.announce(caller.reactor(), it) }
     return outcome.getOrThrow()
 }
 

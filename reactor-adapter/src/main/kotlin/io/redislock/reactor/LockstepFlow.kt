@@ -1,6 +1,6 @@
 package io.redislock.reactor
 
-import io.redislock.reactor.internal.work.RequestWork
+import io.redislock.reactor.internal.work.EnclosingRequest
 import kotlinx.coroutines.channels.BufferOverflow
 import kotlinx.coroutines.channels.Channel
 import kotlinx.coroutines.coroutineScope
@@ -24,7 +24,7 @@ internal fun <T> lockstepFlow(producer: suspend (FlowCollector<T>) -> Unit): Flo
     flow {
         coroutineScope {
             val caller = coroutineContext.reactor()
-            val drop = { element: T -> RequestWork.discard(caller, element, true) }
+            val drop = { element: T -> EnclosingRequest.discard(caller, element, true) }
             val elements = Channel(1, BufferOverflow.SUSPEND, drop)
             val processed = Channel<Unit>(1)
             val producing =

@@ -1,6 +1,6 @@
 package io.redislock.reactor
 
-import io.redislock.reactor.internal.work.CallerLookup
+import io.redislock.reactor.internal.kept.Awaiter
 import kotlin.coroutines.Continuation
 import kotlin.coroutines.CoroutineContext
 import kotlin.coroutines.resume
@@ -73,7 +73,7 @@ private class Resuming<T : Any>(
     private val continuation: Continuation<T?>,
     private val upstream: Disposable.Swap,
     private val beforeResume: (T) -> Unit,
-) : CoreSubscriber<T>, CallerLookup.AwaitingCoroutine {
+) : CoreSubscriber<T>, Awaiter.Coroutine {
 
     private var valued = false
 

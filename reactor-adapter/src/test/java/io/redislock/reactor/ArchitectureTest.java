@@ -11,6 +11,7 @@ import com.tngtech.archunit.base.DescribedPredicate;
 import com.tngtech.archunit.core.domain.AccessTarget.CodeUnitAccessTarget;
 import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
+import com.tngtech.archunit.core.domain.JavaModifier;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
 import io.redislock.LockOptions;
@@ -97,6 +98,17 @@ class ArchitectureTest {
         noClasses().that().resideInAPackage(INTERNAL + "work")
                 .should().dependOnClassesThat().haveNameMatching(
                         "io.redislock.reactor.(?!internal.(work|spare|time|thread|tracing)|RedisLock$|LockCallable$).*")
+                .check(MAIN);
+    }
+
+    /** {@code KeptKey} and the Kotlin functions run work themselves. */
+    @Test
+    void scopeIsSeenThroughItsInterfacesOutsideItsPackage() {
+        noClasses().that(DescribedPredicate.not(KOTLIN)).and().resideOutsideOfPackage(INTERNAL + "work")
+                .and().haveNameNotMatching(".*\\.(RedisLock|KeptKey(\\$.*)?)")
+                .should().callMethodWhere(DescribedPredicate.describe("is an instance method of WorkScope", call ->
+                        call.getTargetOwner().getSimpleName().equals("WorkScope") && call.getTarget().resolveMember()
+                                .filter(method -> method.getModifiers().contains(JavaModifier.STATIC)).isEmpty()))
                 .check(MAIN);
     }
 

@@ -4,11 +4,10 @@ import io.redislock.LockLostException;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockUnavailableException;
 import io.redislock.internal.lease.WorkErrorMarker;
-import io.redislock.reactor.internal.work.RequestWork;
+import io.redislock.spring.boot.internal.web.LockedRequest;
 import java.net.URI;
 import java.time.Duration;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 import org.springframework.core.ResolvableType;
 import org.springframework.http.HttpHeaders;
 import org.springframework.http.HttpStatus;
@@ -44,15 +43,15 @@ final class LockProblems implements WebExceptionHandler {
 
     @Override
     public Mono<Void> handle(ServerWebExchange exchange, Throwable error) {
-        return Mono.deferContextual(context -> handle(exchange, error, RequestWork.of(context)));
+        return Mono.deferContextual(context -> handle(exchange, error, LockedRequest.hasBegun(context)));
     }
 
-    private Mono<Void> handle(ServerWebExchange exchange, Throwable error, @Nullable RequestWork request) {
+    private Mono<Void> handle(ServerWebExchange exchange, Throwable error, boolean hadLock) {
         if (exchange.getResponse().isCommitted()) {
             return Mono.error(error);
         }
         Throwable failure = Exceptions.isRetryExhausted(error) ? error.getCause() : error;
-        boolean begun = request != null && request.hasBegun() || WorkErrorMarker.isFromWork(failure);
+        boolean begun = hadLock || WorkErrorMarker.isFromWork(failure);
         if (failure instanceof LockNotAcquiredException busy) {
             retryAfter(exchange, busy.holderRemaining().orElse(Duration.ZERO)); // an estimate
             return answer(exchange, problem(begun, HttpStatus.CONFLICT, "busy",

@@ -12,7 +12,7 @@ import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.GuardedWork;
-import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.reactor.internal.work.LeaderTerm;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -108,7 +108,7 @@ public final class LeaderElection {
 
         private final Mono<Long> startDelay;
         private final long failedElections;
-        private volatile @Nullable WorkScope scope;
+        private volatile @Nullable LeaderTerm scope;
         private volatile @Nullable RedisLock leaderLock;
 
         private ElectAndLeadCycle(Mono<Long> startDelay, long failedElections) {
@@ -118,7 +118,7 @@ public final class LeaderElection {
 
         public Mono<RedisLock> acquireLeadership() {
             return Mono.deferContextual(context -> {
-                WorkScope work = Objects.requireNonNull(CallContext.of(context).acquiringScope(), "around work");
+                LeaderTerm work = Objects.requireNonNull(CallContext.of(context).acquiringScope(), "around work");
                 work.markAsLeaderTerm();
                 scope = work;
                 // This uses flatMap() because then() could drop the acquired lock when a cancellation races with it.
@@ -127,11 +127,11 @@ public final class LeaderElection {
         }
 
         private boolean wasStartedWhileClosing() {
-            return scope != null && requireWorkScope().wasRequestedWhileClosing();
+            return scope != null && requireTerm().wasRequestedWhileClosing();
         }
 
         private boolean isClosing() {
-            return scope != null && requireWorkScope().isRejectedByShutdown();
+            return scope != null && requireTerm().isRejectedByShutdown();
         }
 
         /**
@@ -185,15 +185,15 @@ public final class LeaderElection {
         /** The backoff begins when the work has ended, because blocking code may keep running after the loss. */
         public ElectAndLeadCycle nextCycleAfterBackoff() {
             boolean won = leaderLock != null;
-            Mono<Long> delay = pause(Backoff.delay(requireWorkScope().time(), options, won ? 0 : failedElections));
-            return new ElectAndLeadCycle(requireWorkScope().whenEnded().then(delay), won ? 0 : failedElections + 1);
+            Mono<Long> delay = pause(Backoff.delay(requireTerm().time(), options, won ? 0 : failedElections));
+            return new ElectAndLeadCycle(requireTerm().whenEnded().then(delay), won ? 0 : failedElections + 1);
         }
 
         private Mono<Long> pause(Duration duration) {
-            return requireWorkScope().time().delayThenLeaveTimerThread(duration);
+            return requireTerm().time().delayThenLeaveTimerThread(duration);
         }
 
-        private WorkScope requireWorkScope() {
+        private LeaderTerm requireTerm() {
             return Objects.requireNonNull(scope, "the election has begun");
         }
     }

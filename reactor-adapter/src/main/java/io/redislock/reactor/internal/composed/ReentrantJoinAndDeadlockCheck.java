@@ -9,8 +9,8 @@ import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.thread.AsyncLogger;
+import io.redislock.reactor.internal.work.EnclosingLocks;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
-import io.redislock.reactor.internal.work.WorkScope;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import reactor.util.context.ContextView;
@@ -40,7 +40,7 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
      *     deeply
      * @throws LockLostException if the lease that this call would join is lost
      */
-    public @Nullable RedisLock joinEnclosingLease(WorkScope enclosing, ContextView context) {
+    public @Nullable RedisLock joinEnclosingLease(EnclosingLocks enclosing, ContextView context) {
         List<UndecoratedGrantedLock> grants = enclosing.findGrantsForKey(key);
         if (!options.isReentrant()) {
             warnOrFailOnSelfDeadlock(grants);

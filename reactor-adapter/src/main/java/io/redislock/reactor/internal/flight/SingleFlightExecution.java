@@ -7,13 +7,12 @@ import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.composed.WaitBudget;
-import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.operator.Subscriptions;
 import io.redislock.reactor.internal.work.BlockingWorkThreadMarker;
 import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.EnclosingRequest;
 import io.redislock.reactor.internal.work.ExpectedLockDeletionMarker;
 import io.redislock.reactor.internal.work.GuardedWork;
-import io.redislock.reactor.internal.work.RequestWork;
 import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -115,7 +114,7 @@ final class SingleFlightExecution<T> {
                         lockRunner.withLock(options, this::loadUnderLock).singleOptional(),
                         value -> finishAllCallers(caller -> Mono.justOrEmpty(value)), onError,
                         // A flight belongs to no single request, and finishes whether or not its callers leave.
-                        context.delete(RequestWork.class).delete(LeaseOwner.class)));
+                        context.delete(EnclosingRequest.Provider.class)));
             }
         } catch (Throwable fatal) {
             // Reactor throws fatal errors instead of signalling them. The flight would never end, and later callers

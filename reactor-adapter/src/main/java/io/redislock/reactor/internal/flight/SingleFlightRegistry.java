@@ -10,7 +10,7 @@ import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.usingwhen.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.work.CallContext;
-import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.reactor.internal.work.EnclosingLocks;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Function;
@@ -45,7 +45,7 @@ public final class SingleFlightRegistry {
             ValueLookupAndComputation.LockRunner<T> lockRunner, LockKey key) {
         return signals.publishOnScheduler(key, Mono.deferContextual(context -> {
             // Find the enclosing work before the lookup can switch threads: a blocking function's is in a thread-local.
-            WorkScope enclosing = CallContext.of(context).enclosingRunningScope();
+            var enclosing = CallContext.of(context).enclosingRunningScope();
             boolean nested = CallContext.of(context).isInsideRunningWork()
                     || AcquisitionInOwners.transactions().keepsLease(context, null);
             return loader.lookUpOrElse(Mono.defer(() -> isKeyHeldByEnclosingWork(enclosing, key)
@@ -58,7 +58,7 @@ public final class SingleFlightRegistry {
         }));
     }
 
-    private boolean isKeyHeldByEnclosingWork(@Nullable WorkScope work, LockKey key) {
+    private boolean isKeyHeldByEnclosingWork(@Nullable EnclosingLocks work, LockKey key) {
         return work != null
                 && work.findGrantsForKey(key).stream()
                         .anyMatch(grant -> grant.issuer() == issuer && grant.isAcquired());

@@ -6,6 +6,7 @@ import io.redislock.LockOptions;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.ActivityAwaitedAfterCancel;
 import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.HoldersWork;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
@@ -94,7 +95,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     synchronized void markHoldersRevoked() {
         for (Holder holder : openHolders()) {
             holder.revoked = true;
-            Optional.ofNullable(holder.work).ifPresent(WorkScope::markRevoked);
+            Optional.ofNullable(holder.work).ifPresent(HoldersWork::markRevoked);
         }
     }
 
@@ -110,7 +111,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
 
     /** Looks at the first holder's work. It may hold several locks, and revoking any of them cancels it. */
     boolean mayRevokedWorkBeRunning() {
-        WorkScope work = firstHolder.work;
+        HoldersWork work = firstHolder.work;
         return work != null && work.isRevoked() && !work.wasStoppedByRevocation();
     }
 
@@ -139,12 +140,12 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
     /** Whether the drain waits for a holder that is neither a stream that may be endless, nor a call inside one. */
     public boolean isAwaitedOutsideStreams(LockOptions options) {
         return hasOpenHolderMatching(holder -> holder.isAwaitedByDrain() && !holder.isUsingWhenOfStream(options)
-                && Optional.ofNullable(holder.work).filter(WorkScope::isInStream).isEmpty());
+                && Optional.ofNullable(holder.work).filter(HoldersWork::isInStream).isEmpty());
     }
 
     public void stopAwaitingStreams(LockOptions options) {
         for (Holder holder : openHolders()) {
-            WorkScope scope = holder.work;
+            HoldersWork scope = holder.work;
             holder.overdue = scope != null ? scope.markOverdueIfStream() : holder.isUsingWhenOfStream(options);
         }
         updateDrainBlocker();
@@ -199,7 +200,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
 
         private volatile HolderExitStatus state = HolderExitStatus.OPEN;
         /** A plain {@code acquire} has no work. */
-        private volatile @Nullable WorkScope work;
+        private volatile @Nullable HoldersWork work;
         private volatile @Nullable ReactorUsingWhen usingWhen;
         private volatile boolean revoked;
         /** Whether it is a stream that has used up its part of the {@link Drain}. */
@@ -303,7 +304,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
 
         private boolean isUsingWhenOfStream(LockOptions options) {
             ReactorUsingWhen owner = usingWhen;
-            return owner != null && !owner.hasSingleResult() && !options.isFinishOnCancel();
+            return owner != null && owner.kind().mayBeEndless(options);
         }
 
         private boolean mayBeDropped() {
@@ -312,12 +313,12 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         }
 
         private boolean hasRunningWork() {
-            WorkScope scope = work;
+            HoldersWork scope = work;
             return scope != null && scope.isRunning();
         }
 
         private boolean isLeaderTerm() {
-            WorkScope scope = work;
+            HoldersWork scope = work;
             return scope != null && scope.isLeaderTerm();
         }
 

@@ -3,7 +3,7 @@ package io.redislock.reactor.internal.holding;
 import io.redislock.reactor.internal.operator.MonoLosslessPublishOn;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.TimeSource;
-import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.reactor.internal.work.LeaderTerm;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
@@ -71,7 +71,7 @@ public final class ShutdownPhaseTracker {
      * immediate error would fail the leader's whole pipeline, and so cancel its other tasks, which could still have
      * finished. Completing empty is no alternative, because the caller would take that for success.
      */
-    public <T> Mono<T> failAfterLeaderTerm(WorkScope term, Throwable error) {
+    public <T> Mono<T> failAfterLeaderTerm(LeaderTerm term, Throwable error) {
         // The term may never end if the leader was elected through another ReactiveRedisLocks, which stays open.
         return new MonoLosslessPublishOn<>(term.whenLockEnded().or(termination.asMono()),
                 time.applicationCodeExecutor())

@@ -11,14 +11,11 @@ import io.redislock.reactor.internal.kept.TransactionFinder.Owners;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
-import io.redislock.reactor.internal.work.CallerLookup;
-import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.List;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
-import reactor.core.CoreSubscriber;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
@@ -85,7 +82,7 @@ public final class AcquisitionInOwners implements Disposable {
         }
         LeaseOwner response = LeaseOwner.responseOf(context);
         KeptKey ofResponse = response == null ? null : response.find(issuer, key, false);
-        if (response != null && ofResponse != null && !isJob(ofResponse, context, subscriber)) {
+        if (response != null && ofResponse != null && !new Awaiter(context, subscriber).isJobOf(ofResponse)) {
             owners = new Owners(Stream.concat(owners.all().stream(), Stream.of(response)).toList(),
                     owners.firstKeeps(), true);
         }
@@ -95,14 +92,6 @@ public final class AcquisitionInOwners implements Disposable {
 
     private static boolean isKeptByAny(List<LeaseOwner> owners, Object issuer, LockKey key) {
         return owners.stream().anyMatch(owner -> owner.find(issuer, key, false) != null);
-    }
-
-    /** The body may have been given the handler's context too, but then its last subscriber has the response's. */
-    private static boolean isJob(KeptKey ofResponse, ContextView context, Object subscriber) {
-        Object last = CallerLookup.findLast(context, subscriber);
-        ContextView end = last instanceof CoreSubscriber<?> known && known.currentContext().hasKey(LeaseOwner.class)
-                ? known.currentContext() : context;
-        return CallerLookup.isJob(last) || ofResponse.wasReturnedBy(WorkScope.current(end));
     }
 
     /** Never cancel the result, but dispose of this object, and cancel the engine's waiter. */

@@ -6,6 +6,7 @@ import io.redislock.LockLoss;
 import io.redislock.reactor.internal.time.HoldLimit;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.ActivityAwaitedAfterCancel;
+import io.redislock.reactor.internal.work.EnclosingLocks;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -50,7 +51,7 @@ final class KeptKey {
     private final Set<Turn> running = new LinkedHashSet<>();
     volatile boolean ended;
     private volatile @Nullable Kept kept;
-    private volatile @Nullable WorkScope handler;
+    private volatile @Nullable EnclosingLocks handler;
     private volatile boolean tentative;
 
     KeptKey(@Nullable KeepingResponse response, Allowance allowance) {
@@ -75,11 +76,11 @@ final class KeptKey {
         return tentative || (response == null && lease != null && lease.options().isReadLock());
     }
 
-    boolean wasReturnedBy(@Nullable WorkScope work) {
+    boolean wasReturnedBy(@Nullable EnclosingLocks work) {
         return work != null && work == handler;
     }
 
-    void adopt(KeepableLock lock, @Nullable WorkScope returnedBy, boolean mayYield) {
+    void adopt(KeepableLock lock, @Nullable EnclosingLocks returnedBy, boolean mayYield) {
         tentative = mayYield && (tentative || kept == null);
         handler = returnedBy;
         if (response != null && tentative == mayYield) {

@@ -4,9 +4,10 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.EnclosingLocks;
+import io.redislock.reactor.internal.work.EnclosingRequest;
 import io.redislock.reactor.internal.work.LockProtectingWork;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
-import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -52,7 +53,7 @@ public final class LeaseOwner {
     }
 
     public static @Nullable LeaseOwner responseOf(ContextView context) {
-        return context.getOrDefault(LeaseOwner.class, null);
+        return EnclosingRequest.of(context) instanceof KeepingResponse response ? response.locks() : null;
     }
 
     /** Returns {@code null} once the owner has ended, or if it has no lease for the key and is not to get one. */
@@ -73,8 +74,8 @@ public final class LeaseOwner {
     }
 
     /** A leader's term does not count, because it has no limit. */
-    public void allowFor(@Nullable WorkScope enclosing) {
-        for (WorkScope scope = enclosing; scope != null; scope = scope.outer()) {
+    public void allowFor(@Nullable EnclosingLocks enclosing) {
+        for (EnclosingLocks scope = enclosing; scope != null; scope = scope.outer()) {
             for (UndecoratedGrantedLock lock : scope.isLeaderTerm() ? List.<UndecoratedGrantedLock>of()
                     : scope.ownGrants()) {
                 ofTransaction.raiseTo(lock.options().maxHold().orElse(lock.options().expiry()));
@@ -88,7 +89,7 @@ public final class LeaseOwner {
      * @param handler the work that has returned a response's body. The jobs that it has started do not join the lease.
      * @param tentative whether the response may turn out not to need the lease
      */
-    public void adopt(KeepableLock lock, @Nullable WorkScope handler, boolean tentative) {
+    public void adopt(KeepableLock lock, @Nullable EnclosingLocks handler, boolean tentative) {
         KeptKey key = find(lock.issuer(), lock.lockKey(), true);
         if (key != null) {
             key.adopt(lock, handler, tentative);

@@ -4,7 +4,7 @@ import io.redislock.LockOptions;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.GuardedWorkOperator;
-import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.reactor.internal.work.UpcomingWork;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
@@ -75,7 +75,7 @@ public final class UsingWhenAcquisition extends Mono<UsingWhenLockLossGuard> {
                 Mono.defer(emitted::release).subscribe(null, null, null, actual.currentContext());
                 return;
             }
-            WorkScope work = Objects.requireNonNull(CallContext.of(context).acquiringScope(), "around work");
+            UpcomingWork work = Objects.requireNonNull(CallContext.of(context).acquiringScope(), "around work");
             UsingWhenLockLossGuard guard = locksToRelease.createGuard(emitted, work);
             try {
                 guard.requireHeld();

@@ -10,8 +10,8 @@ import io.redislock.reactor.internal.composed.CompositeLock;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
+import io.redislock.reactor.internal.work.UpcomingWork;
 import io.redislock.reactor.internal.work.WorkEnd;
-import io.redislock.reactor.internal.work.WorkScope;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -203,7 +203,7 @@ public final class UsingWhenLocksToRelease {
     }
 
     /** Adds the unreleased locks both to the guard and to the scope, where nested calls can find them. */
-    synchronized UsingWhenLockLossGuard createGuard(RedisLock emitted, WorkScope work) {
+    synchronized UsingWhenLockLossGuard createGuard(RedisLock emitted, UpcomingWork work) {
         List<RedisLock> others = new ArrayList<>();
         boolean finishOnCancel = false;
         boolean stopOnCancel = false;

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.work;
 
+import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -14,7 +15,8 @@ import reactor.util.context.ContextView;
  * <ul>
  * <li>{@link WorkScope} is set by {@code withLock} for its work. Nested calls, {@code RedisLock.current} and
  *     transactions read it.
- * <li>{@link RequestWork} is set by the starter for each WebFlux request.
+ * <li>{@code EnclosingRequest.Provider} is set by the starter for each WebFlux request.
+ * <li>{@code WorkKind.FINITE_STREAM} is set by the starter for a cron job.
  * <li>{@code SingleResult} is set by the starter for a suspending {@code @Locked} function.
  * <li>{@link WorkTracker} is set by the starter for a transaction or a suspending {@code @Locked} function.
  * <li>{@code UsingWhenLocksToRelease} is set by {@code RedisLock.usingWhen} for its acquisition. It records each
@@ -111,6 +113,11 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
             scope = WorkScope.innermostRunningScope(scope.outer());
         }
         return scope != null || awaitedByRunningWork || BlockingWorkThreadMarker.scopeOfCurrentThread() != null;
+    }
+
+    /** Gives the upcoming work the trackers of enclosing transactions that are not in the Reactor context. */
+    public void setTransactionTrackers(List<WorkTracker> trackers) {
+        Objects.requireNonNull(acquiringScope, "around work").setTransactionTrackers(trackers);
     }
 
     public boolean isForLeaderTerm() {

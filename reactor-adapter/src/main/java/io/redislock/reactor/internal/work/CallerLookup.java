@@ -17,10 +17,6 @@ public final class CallerLookup {
     /** A narrower operator cannot fill the queue by itself, but many of them in one job can. */
     private static final int MANY_ITEMS = 16;
 
-    /** Marks the library's subscriber that resumes a coroutine. */
-    public interface AwaitingCoroutine {
-    }
-
     private CallerLookup() {
     }
 
@@ -43,19 +39,7 @@ public final class CallerLookup {
     public static Object findLast(ContextView context, Object subscriber) {
         WorkScope scope = CallContext.of(context).acquiringScope();
         Object start = scope == null ? subscriber : Objects.requireNonNullElse(scope.subscriber(), scope);
-        return SubscriberChain.DOWNSTREAM.walkUntil(start, RequestListener.class::isInstance);
-    }
-
-    /** Whether the call was started with {@code subscribe()}, or as Spring's event listener, and so is not awaited. */
-    public static boolean isJob(Object lastSubscriber) {
-        String type = lastSubscriber.getClass().getName();
-        return type.startsWith("reactor.core.publisher.Lambda") || type.endsWith("$EventPublicationSubscriber");
-    }
-
-    /** Whether a coroutine awaits the call. */
-    public static boolean isCoroutine(Object lastSubscriber) {
-        return lastSubscriber instanceof AwaitingCoroutine
-                || lastSubscriber.getClass().getName().startsWith("kotlinx.coroutines.");
+        return SubscriberChain.DOWNSTREAM.walkUntil(start, EnclosingRequest.Provider.class::isInstance);
     }
 
     private static boolean hasManyItems(Object subscriber) {

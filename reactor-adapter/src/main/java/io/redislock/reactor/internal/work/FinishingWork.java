@@ -25,7 +25,7 @@ public final class FinishingWork {
      * How long a transaction waits for a cancel to reach the work. {@code asFlow()} passes it on after a dispatch.
      * The wait needs a limit, because a job that is never cancelled may be waiting for a row of that transaction.
      */
-    static final Duration CANCEL_IN_TRANSIT = Duration.ofSeconds(1);
+    public static final Duration CANCEL_IN_TRANSIT = Duration.ofSeconds(1);
 
     private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 

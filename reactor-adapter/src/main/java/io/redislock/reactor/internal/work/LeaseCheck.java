@@ -9,7 +9,7 @@ import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 
 /**
- * Decides by the clock whether a reactive transaction may commit. Create it when the transaction begins.
+ * Applies the {@link CommitRule} to the locks around a reactive transaction. Create it when the transaction begins.
  *
  * <p><b>The problem.</b> A loss cancels the work, and the cancel rolls its transactions back. But after a pause of the
  * process, all timers and replies are due at once, so the work can reach its commit before the cancel arrives.
@@ -97,10 +97,9 @@ public final class LeaseCheck {
 
     /** Reads the clock when it is called. The result fails with a {@link LockLostException} if a lock has lapsed. */
     public Mono<Void> failIfLapsed() {
-        return LockProtectingWork
-                .findFirstLoss(required.stream().filter(EnclosingLock::hasLapsed).map(EnclosingLock::lock).toList())
-                .map(loss -> limit(innermost.whenCancelReturned()).then(Mono.<Void>error(loss)))
-                .orElse(Mono.empty());
+        return CommitRule
+                .failIfVetoed(required.stream().filter(EnclosingLock::hasLapsed).map(EnclosingLock::lock).toList())
+                .onErrorResume(loss -> limit(innermost.whenCancelReturned()).then(Mono.error(loss)));
     }
 
     private Mono<Void> limit(Mono<Void> wait) {

@@ -3,7 +3,6 @@ package io.redislock.reactor.internal.work;
 import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.LockOptions;
-import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -46,15 +45,5 @@ public interface LockProtectingWork {
     /** Reads the clock. The release may also discover that the key had vanished or belonged to another owner. */
     default @Nullable LockLostException errorIfLost() {
         return loss().map(this::createLossError).orElse(null);
-    }
-
-    static Optional<LockLostException> findFirstLoss(List<LockProtectingWork> locks) {
-        for (LockProtectingWork lock : locks) {
-            LockLostException loss = lock.errorIfLost();
-            if (loss != null) {
-                return Optional.of(loss);
-            }
-        }
-        return Optional.empty();
     }
 }

@@ -10,6 +10,7 @@ import reactor.core.CoreSubscriber;
 import reactor.core.Scannable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
@@ -27,11 +28,11 @@ public final class ReactorUsingWhen {
 
     /** It is weak because it leads to the handle, which a lease must not keep reachable. */
     private final WeakReference<Scannable> resourceSubscriber;
-    private final boolean singleResult;
+    private final WorkKind kind;
 
     private ReactorUsingWhen(Scannable resourceSubscriber) {
         this.resourceSubscriber = new WeakReference<>(resourceSubscriber);
-        this.singleResult = resourceSubscriber.getClass().getName().equals(OF_MONO);
+        this.kind = WorkKind.of(resourceSubscriber.getClass().getName().equals(OF_MONO), Context.empty());
     }
 
     /** Puts an instance into the acquisition's context if its subscriber leads to a {@code usingWhen}. */
@@ -65,8 +66,8 @@ public final class ReactorUsingWhen {
         return acquisition.getOrDefault(ReactorUsingWhen.class, null);
     }
 
-    public boolean hasSingleResult() {
-        return singleResult;
+    public WorkKind kind() {
+        return kind;
     }
 
     /** Reactor does not tell a resource that is still to come from one that never will, so ask again later. */

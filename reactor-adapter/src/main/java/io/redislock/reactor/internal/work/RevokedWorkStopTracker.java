@@ -22,14 +22,11 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>{@link WorkScope} extends this class to save one object per call.
  */
-public abstract class RevokedWorkStopTracker {
+abstract class RevokedWorkStopTracker implements HoldersWork {
 
     @GuardedBy("this")
     private @Nullable Set<ActivityAwaitedAfterCancel> activities;
     private volatile @Nullable List<ActivityAwaitedAfterCancel> activitiesAtRevocation;
-
-    /** Whether the work has begun and not yet ended. The result changes only under this object's monitor. */
-    public abstract boolean isRunning();
 
     synchronized void setActivityRegistered(ActivityAwaitedAfterCancel activity, boolean registered) {
         if (registered && isRunning()) {
@@ -40,22 +37,24 @@ public abstract class RevokedWorkStopTracker {
         }
     }
 
-    /** Includes the activities under nested locks. */
+    @Override
     public synchronized List<ActivityAwaitedAfterCancel> runningActivities() {
         return activities == null ? List.of() : List.copyOf(activities);
     }
 
+    @Override
     public synchronized void markRevoked() {
         if (isRunning() && activitiesAtRevocation == null) {
             activitiesAtRevocation = runningActivities();
         }
     }
 
+    @Override
     public boolean isRevoked() {
         return activitiesAtRevocation != null;
     }
 
-    /** Whether the cancel has reached an activity that was running at the revocation (the first case above). */
+    @Override
     public boolean wasStoppedByRevocation() {
         List<ActivityAwaitedAfterCancel> revoked = activitiesAtRevocation;
         return revoked != null && revoked.stream().anyMatch(ActivityAwaitedAfterCancel::wasToldToStop);

@@ -17,8 +17,6 @@ final class WorkCancellation {
     volatile List<WorkTracker> transactionTrackers = List.of();
     /** Whether the call was made by a clean-up of the enclosing work. */
     volatile boolean startedByCleanUp;
-    /** Whether the call skips a busy key, so that a disconnect from a GET does not wait for its work. */
-    volatile boolean skipsIfBusy;
     /** Whether the work is a stream that gets only the short part of a default drain. */
     volatile boolean possiblyEndless;
     volatile boolean overdue;

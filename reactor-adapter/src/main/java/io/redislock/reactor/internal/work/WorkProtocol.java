@@ -27,9 +27,6 @@ import reactor.util.context.Context;
  */
 public final class WorkProtocol {
 
-    /** A key in the caller's context that says that its stream ends by itself, so that a drain waits for all of it. */
-    public static final String FINITE_STREAM = WorkProtocol.class.getName() + ".finiteStream";
-
     private final WorkScope scope;
     private final LockProtectingWork lock;
     private final LockOptions options;
@@ -69,22 +66,20 @@ public final class WorkProtocol {
     }
 
     /**
-     * Tells the caller's {@link RequestWork}, if there is one, that the work begins. If the result is not {@code null},
-     * the work must wait for it, and then check for a cancel.
+     * Tells the caller's {@link EnclosingRequest}, if there is one, that the work begins. If the result is not
+     * {@code null}, the work must wait for it, and then check for a cancel.
      */
     public @Nullable Mono<Boolean> joinRequest(boolean singleResult) {
-        if (!singleResult && !finishesOnCancel() && !caller.hasKey(FINITE_STREAM)) {
+        WorkKind kind = WorkKind.of(singleResult, caller);
+        if (kind.mayBeEndless(options)) {
             scope.markAsPossiblyEndless();
         }
-        RequestWork request = RequestWork.of(caller);
+        EnclosingRequest request = EnclosingRequest.of(caller);
         if (request == null) {
             return null;
         }
-        if (CallContext.skipsIfBusy(caller)) {
-            scope.markAsSkippingIfBusy();
-        }
-        inRequest = request.track(lock.key(), scope.expiryOptionOfLastLock(), scope.time(), options, singleResult,
-                scope);
+        inRequest = request.track(new EnclosingRequest.Work(kind, lock.key(), options, CallContext.skipsIfBusy(caller),
+                scope.expiryOptionOfLastLock(), scope.time(), scope));
         return request.cancelInTransit();
     }
 
@@ -124,7 +119,7 @@ public final class WorkProtocol {
      *     step, so its lease is not handed off.
      */
     public void end(@Nullable WorkEnd succeeded) {
-        RequestWork.onWorkEnded(caller);
+        EnclosingRequest.announceEnd(caller);
         endedOn = Thread.currentThread();
         success = succeeded;
         scope.exitAndReleaseIfLast();

@@ -203,13 +203,13 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
     public void onNext(T next) {
         if (!singleValued && !outcomeSettled && !cancelled) {
             if (singleResult) {
-                RequestWork.onResult(currentContext(), next);
+                EnclosingRequest.announce(currentContext(), next);
             }
             actual.onNext(next);
         } else if (singleValued && trySettleOutcome(next, null)) {
             requireProtocol().end(WorkEnd.ON_THIS_THREAD);
         } else {
-            RequestWork.discard(currentContext(), next, !singleResult);
+            EnclosingRequest.discard(currentContext(), next, !singleResult);
         }
     }
 
@@ -289,7 +289,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
             scope.setSubscriber(null);
         }
         if (cancelled || failure != null) {
-            RequestWork.discard(currentContext(), value, false);
+            EnclosingRequest.discard(currentContext(), value, false);
         }
         if (cancelled) {
             if (error != null && requireProtocol().finishesOnCancel()) {
@@ -299,7 +299,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
             actual.onError(failure);
         } else {
             if (value != null) {
-                RequestWork.onResult(currentContext(), value);
+                EnclosingRequest.announce(currentContext(), value);
                 actual.onNext(value);
             }
             actual.onComplete();

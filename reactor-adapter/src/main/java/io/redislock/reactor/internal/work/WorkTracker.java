@@ -102,12 +102,8 @@ public final class WorkTracker {
             WorkScope scope = WorkScope.current(context);
             List<LockProtectingWork> locks = scope == null ? List.of() : scope.ownAndEnclosingLocks();
             return await(entry -> entry.work != null && entry.work.isCancelled() && !entry.work.encloses(context))
-                    .then(Mono.defer(() -> hadCancelledWork ? failIfLost(locks) : Mono.empty()));
+                    .then(Mono.defer(() -> hadCancelledWork ? CommitRule.failIfVetoed(locks) : Mono.empty()));
         });
-    }
-
-    private static Mono<Void> failIfLost(List<LockProtectingWork> locks) {
-        return LockProtectingWork.findFirstLoss(locks).map(Mono::<Void>error).orElse(Mono.empty());
     }
 
     /** Includes the entries that are added during the wait. */

@@ -5,12 +5,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
-import io.redislock.reactor.internal.kept.KeepingResponse;
-import io.redislock.reactor.internal.kept.LeaseOwner;
-import io.redislock.reactor.internal.work.RequestWork;
 import io.redislock.spring.boot.Contexts;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.RedisLockAutoConfiguration;
+import io.redislock.spring.boot.internal.web.LockedRequest;
+import io.redislock.spring.boot.internal.web.MockRequests;
 import io.redislock.spring.boot.support.FlushedLog;
 import io.redislock.spring.boot.support.Refusal;
 import io.redislock.test.InMemoryLocks;
@@ -36,7 +35,6 @@ import org.springframework.web.bind.annotation.GetMapping;
 import org.springframework.web.bind.annotation.RestController;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
-import reactor.util.context.Context;
 
 /** Results that are read later, without a WebFlux server or without the usual locks. */
 @ExtendWith(OutputCaptureExtension.class)
@@ -95,12 +93,12 @@ class LateBodyWithoutServerTest {
         Mockito.doAnswer(call -> engine.acquireOrFail("tenant:" + call.getArgument(0), call.getArgument(1))
                         .map(lock -> Mockito.mock(RedisLock.class, AdditionalAnswers.delegatesTo(lock))))
                 .when(wrapping).acquireOrFail(Mockito.anyString(), Mockito.any(LockOptions.class));
-        LeaseOwner response = LeaseOwner.of(Mockito.mock(KeepingResponse.class));
+        LockedRequest request = MockRequests.post();
 
-        respondWith(wrapping, response);
+        respondWith(wrapping, request);
 
         assertThat(engine.holds()).singleElement().satisfies(hold -> assertThat(hold.key()).isEqualTo("tenant:rows"));
-        response.end().subscribe();
+        request.locks().end().subscribe();
         Await.until("the lock is released", () -> engine.holds().isEmpty());
     }
 
@@ -111,15 +109,14 @@ class LateBodyWithoutServerTest {
         Mockito.doAnswer(call -> call.<Function<RedisLock, ?>>getArgument(2).apply(Mockito.mock(RedisLock.class)))
                 .when(mock).withLock(Mockito.anyString(), Mockito.any(LockOptions.class), Mockito.any());
 
-        respondWith(mock, LeaseOwner.of(Mockito.mock(KeepingResponse.class)));
+        respondWith(mock, MockRequests.post());
     }
 
-    private static void respondWith(ReactiveRedisLocks locks, LeaseOwner response) {
+    private static void respondWith(ReactiveRedisLocks locks, LockedRequest request) {
         new ApplicationContextRunner().withConfiguration(AutoConfigurations.of(RedisLockAutoConfiguration.class))
                 .withBean(ReactiveRedisLocks.class, () -> locks, bean -> bean.setDestroyMethodName(""))
                 .withBean(Streaming.class).run(context -> assertThat(context.getBean(Streaming.class).rows()
-                        .contextWrite(new RequestWork(false, false, null)
-                                .addToContext(Context.of(LeaseOwner.class, response)))
+                        .contextWrite(MockRequests.contextOf(request))
                         .block(Await.PATIENCE)).isNotNull());
     }
 

@@ -1,9 +1,9 @@
 package io.redislock.spring.boot.internal.advice;
 
+import io.redislock.reactor.internal.work.EnclosingWork;
+import io.redislock.reactor.internal.work.WorkScope;
 import java.util.concurrent.CancellationException;
 import java.util.function.Function;
-
-import io.redislock.reactor.internal.work.WorkScope;
 import org.aopalliance.intercept.MethodInterceptor;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
@@ -44,7 +44,7 @@ public final class ContextAndCancellationBridge {
 
     private final Sinks.Empty<Void> endSignal = Sinks.empty();
     private final ContextView context;
-    private final @Nullable WorkScope scope;
+    private final @Nullable EnclosingWork scope;
     private volatile boolean ended;
 
     private ContextAndCancellationBridge(ContextView context) {

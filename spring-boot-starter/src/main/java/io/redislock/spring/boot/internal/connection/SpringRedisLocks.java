@@ -18,7 +18,7 @@ import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
-import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.reactor.internal.work.UpcomingWork;
 import io.redislock.spring.boot.internal.transaction.LockInsideTransactionWarnings;
 import java.time.Duration;
 import java.util.List;
@@ -222,7 +222,7 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     private <T> Mono<T> notReached(String key, @Nullable LockOptions acquiring) {
         LockKey.of("", key);
         return Mono.deferContextual(context -> {
-            WorkScope work = CallContext.of(context).acquiringScope();
+            UpcomingWork work = CallContext.of(context).acquiringScope();
             if (work != null) {
                 work.setClockAndShutdownCheck(EngineClockAndStatus.withoutEngine(TimeSource.SYSTEM,
                         () -> !connection.isRunning()), false);

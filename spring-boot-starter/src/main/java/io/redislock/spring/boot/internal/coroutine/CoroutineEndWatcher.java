@@ -1,11 +1,11 @@
 package io.redislock.spring.boot.internal.coroutine;
 
 import io.redislock.reactor.internal.work.CoroutineThreadMarker;
-import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.function.Function;
-
+import io.redislock.reactor.internal.work.EnclosingWork;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.reactor.internal.work.WorkTracker;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Function;
 import kotlin.Unit;
 import kotlin.coroutines.AbstractCoroutineContextElement;
 import kotlin.coroutines.CoroutineContext;
@@ -58,7 +58,7 @@ final class CoroutineEndWatcher extends AbstractCoroutineContextElement
                 // With Dispatchers.Unconfined, the coroutine starts inside subscribe(). A cancel just before
                 // updateThreadContext could release the lock although the coroutine is about to run. This hold closes
                 // that gap.
-                Disposable startupHold = element.holdAndRegister(WorkScope::deferRelease);
+                Disposable startupHold = element.holdAndRegister(EnclosingWork::deferRelease);
                 try {
                     coroutine.apply(caller.minusKey(Job.Key).plus(element)).subscribe(actual);
                 } finally {
@@ -87,8 +87,8 @@ final class CoroutineEndWatcher extends AbstractCoroutineContextElement
         CoroutineThreadMarker.swapCurrent(before);
     }
 
-    private Disposable holdAndRegister(Function<WorkScope, Disposable> holdScope) {
-        WorkScope scope = WorkScope.current(subscriberContext);
+    private Disposable holdAndRegister(Function<EnclosingWork, Disposable> holdScope) {
+        EnclosingWork scope = WorkScope.current(subscriberContext);
         Disposable registration = WorkTracker.registerCoroutine(subscriberContext);
         return scope == null ? registration : Disposables.composite(holdScope.apply(scope), registration);
     }

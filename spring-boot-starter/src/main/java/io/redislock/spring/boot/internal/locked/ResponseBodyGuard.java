@@ -1,9 +1,8 @@
 package io.redislock.spring.boot.internal.locked;
 
-import io.redislock.LockOptions;
 import io.redislock.reactor.internal.kept.KeepableLock;
-import io.redislock.reactor.internal.kept.LeaseOwner;
-import io.redislock.reactor.internal.work.RequestWork;
+import io.redislock.reactor.internal.kept.KeepingResponse;
+import io.redislock.reactor.internal.work.EnclosingRequest;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.Locked;
@@ -95,7 +94,7 @@ record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean handler)
     }
 
     /** Call this before the work ends. Its context has no scope if the locks are a mock. */
-    void onResult(Object result, ContextView work, LockOptions options) {
+    void onResult(Object result, ContextView work) {
         WorkScope scope = WorkScope.current(work);
         Object content = alwaysLate ? result : contentOf(result);
         if (scope == null || content == null) {
@@ -106,13 +105,11 @@ record ResponseBodyGuard(Findings findings, boolean alwaysLate, boolean handler)
         if (!publisher && !mayBeReadLater(content)) {
             return;
         }
-        RequestWork request = RequestWork.of(work);
-        LeaseOwner response = LeaseOwner.responseOf(work);
         List<UndecoratedGrantedLock> grants = scope.ownGrants();
-        if (request != null && response != null && !grants.isEmpty()) {
-            grants.forEach(grant -> response.adopt((KeepableLock) grant, scope, !handler && !publisher));
+        if (EnclosingRequest.of(work) instanceof KeepingResponse response && !grants.isEmpty()) {
+            grants.forEach(grant -> response.locks().adopt((KeepableLock) grant, scope, !handler && !publisher));
             if (hasSingleValue(contentOf(result))) {
-                request.trackUntilCommit(scope, options);
+                response.onSingleBody(scope);
             }
             return;
         }

@@ -6,7 +6,6 @@ import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.kept.TransactionFinder;
 import io.redislock.reactor.internal.kept.TransactionFinder.Owners;
 import io.redislock.reactor.internal.work.CallContext;
-import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.transaction.context.FinishingWorkSynchronization;
 import io.redislock.spring.boot.internal.transaction.context.TransactionLoan;
 import io.redislock.spring.boot.internal.transaction.kept.BlockingTransactionLocks;
@@ -37,8 +36,7 @@ public final class SpringTransactionFinder implements TransactionFinder {
     @Override
     public void beforeAcquisition(ContextView context, LockOptions options) {
         TransactionContext transaction = context.getOrDefault(TransactionContext.class, null);
-        WorkScope work = options.isFinishOnCancel() ? CallContext.of(context).acquiringScope() : null;
-        if (transaction == null || work == null) {
+        if (transaction == null || !options.isFinishOnCancel() || CallContext.of(context).acquiringScope() == null) {
             return;
         }
         // Work can still use a suspended transaction's connection, if the inner one belongs to another manager.
@@ -50,7 +48,8 @@ public final class SpringTransactionFinder implements TransactionFinder {
         if (current != null && transaction.isActualTransactionActive()) {
             enclosing.add(current);
         }
-        work.setTransactionTrackers(enclosing.stream().map(FinishingWorkSynchronization::findOrAddTracker).toList());
+        CallContext.of(context)
+                .setTransactionTrackers(enclosing.stream().map(FinishingWorkSynchronization::findOrAddTracker).toList());
     }
 
     @Override

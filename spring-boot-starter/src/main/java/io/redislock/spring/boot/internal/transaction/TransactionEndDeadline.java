@@ -1,18 +1,17 @@
 package io.redislock.spring.boot.internal.transaction;
 
+import io.redislock.LocalHold;
+import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
+import io.redislock.reactor.internal.work.EnclosingWork;
 import io.redislock.reactor.internal.work.LockProtectingWork;
+import io.redislock.reactor.internal.work.WorkTracker;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
-
-import io.redislock.LocalHold;
-import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.reactor.internal.work.WorkScope;
-import io.redislock.reactor.internal.work.WorkTracker;
 import org.springframework.transaction.TransactionTimedOutException;
 import org.springframework.transaction.reactive.TransactionSynchronization;
 import reactor.core.Disposable;
@@ -38,7 +37,7 @@ final class TransactionEndDeadline implements TransactionSynchronization {
     private final TimeSource time;
     private final Runnable abandon;
 
-    TransactionEndDeadline(Supplier<String> name, WorkScope scope, Runnable abandon) {
+    TransactionEndDeadline(Supplier<String> name, EnclosingWork scope, Runnable abandon) {
         LockProtectingWork lock = scope.protectingLock();
         this.name = name;
         this.key = lock == null ? "" : lock.key();

@@ -1,14 +1,13 @@
 package io.redislock.spring.boot.internal.transaction.kept;
 
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.kept.Awaiter;
 import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.kept.TransactionFinder.Owners;
 import io.redislock.reactor.internal.thread.CallingThread;
 import io.redislock.reactor.internal.work.CallContext;
-import io.redislock.reactor.internal.work.CallerLookup;
 import io.redislock.reactor.internal.work.CoroutineThreadMarker;
 import io.redislock.reactor.internal.work.LockProtectingWork;
-import io.redislock.reactor.internal.work.WorkScope;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
@@ -74,7 +73,7 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
     public static boolean keepsLease(ContextView context, @Nullable Object subscriber) {
         BlockingTransactionLocks innermost = INNERMOST.get();
         Owners known = innermost != null || subscriber == null || WITH_CALLERS.get() == 0 ? null
-                : BY_CALLER.get(callerOf(context, CallerLookup.findLast(context, subscriber)));
+                : BY_CALLER.get(new Awaiter(context, subscriber).identity());
         for (LeaseOwner around : known == null ? ownersFrom(innermost) : known.all()) {
             if (around.keepsLease()) {
                 return true;
@@ -90,11 +89,11 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
         if (!keeps && innermost == null && WITH_CALLERS.get() == 0) {
             return Owners.NONE;
         }
-        Object last = CallerLookup.findLast(context, subscriber);
-        if (CallerLookup.isJob(last)) {
+        Awaiter awaiter = new Awaiter(context, subscriber);
+        if (awaiter.isJob()) {
             return new Owners(ownersFrom(innermost), false, false);
         }
-        Object caller = callerOf(context, last);
+        Object caller = awaiter.identity();
         Owners known = WITH_CALLERS.get() == 0 ? null : BY_CALLER.get(caller);
         if (known != null && (!keeps || known.firstKeeps())) {
             return known;
@@ -107,23 +106,14 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
             return Owners.NONE;
         }
         boolean hasScope = CallContext.of(context).acquiringScope() != null;
-        CallerStack stack = hasScope && !pipeline || CallerLookup.isCoroutine(last) ? null : CallerStack.read();
-        boolean blocked = CallerStack.isOfBlock(last);
-        Owners found = new Owners(ownersFrom(innermost), keeps, stack == null || stack == CallerStack.UNDER_BLOCK
-                || stack == CallerStack.INDIRECTLY_UNDER_BLOCK && blocked);
+        Awaiter.ThreadWait wait = awaiter.findWaitOfThread();
+        Owners found = new Owners(ownersFrom(innermost), keeps, wait != Awaiter.ThreadWait.NOTHING);
         if (hasScope && !CallingThread.awaits(context)) {
             innermost.remember(caller, found);
-        } else if (!pipeline && blocked && stack == CallerStack.UNDER_BLOCK) {
-            // A shared pipeline has another last subscriber, and outlasts the block.
+        } else if (!pipeline && wait == Awaiter.ThreadWait.WHOLE_CHAIN) {
             innermost.remember(caller, new Owners(found.all(), false, true));
         }
         return found;
-    }
-
-    /** Reactor's {@code usingWhen} has no caller, because its lock is a pipeline's. */
-    private static @Nullable Object callerOf(ContextView context, Object last) {
-        WorkScope call = CallContext.of(context).acquiringScope();
-        return call != null || CallContext.isForPipeline(context) ? call : last;
     }
 
     private void remember(@Nullable Object caller, Owners owners) {
@@ -154,7 +144,14 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
     }
 
     public static @Nullable LeaseOwner findKeeping() {
-        return canWrite() && !CallerStack.isAfterCommit() ? addUnlessCurrent(findInnermost()).owner : null;
+        return canWrite() && !isAfterCommit() ? addUnlessCurrent(findInnermost()).owner : null;
+    }
+
+    /** Spring shows a transaction as active in these callbacks. One that they begin has a frame of its own. */
+    private static boolean isAfterCommit() {
+        return StackWalker.getInstance().walk(frames -> frames
+                .filter(frame -> frame.getClassName().startsWith("org.springframework.transaction.")).limit(1)
+                .anyMatch(frame -> frame.getMethodName().equals("invokeAfterCommit")));
     }
 
     /** Returns the locks that this thread's current transaction keeps. */

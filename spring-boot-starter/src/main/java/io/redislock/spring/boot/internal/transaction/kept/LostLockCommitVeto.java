@@ -1,9 +1,11 @@
 package io.redislock.spring.boot.internal.transaction.kept;
 
+import io.redislock.LockLostException;
 import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.CommitRule;
 import io.redislock.reactor.internal.work.CoroutineThreadMarker;
+import io.redislock.reactor.internal.work.EnclosingLocks;
 import io.redislock.reactor.internal.work.LockProtectingWork;
-import io.redislock.reactor.internal.work.WorkScope;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
@@ -35,35 +37,34 @@ enum LostLockCommitVeto implements TransactionExecutionListener, TransactionSync
     @Override
     public void beforeBegin(TransactionExecution transaction) {
         BlockingTransactionLocks.endUnreported();
-        WorkScope ofFunction = CallContext.of(Context.empty()).inheritedOrThreadScope();
-        WorkScope ofCoroutine = CoroutineThreadMarker.scopeOfCurrentThread();
+        EnclosingLocks ofFunction = CallContext.of(Context.empty()).inheritedOrThreadScope();
+        EnclosingLocks ofCoroutine = CoroutineThreadMarker.scopeOfCurrentThread();
         if ((ofFunction != null || ofCoroutine != null) && transaction.isNewTransaction()
                 && !transaction.isReadOnly()) {
-            // isAcquired() would drop a group of which one key has been released, although the others are held.
-            LOCKS.put(transaction, Stream.of(ofFunction, ofCoroutine).filter(Objects::nonNull)
-                    .flatMap(scope -> scope.ownAndEnclosingLocks().stream())
-                    .filter(lock -> lock.loss().isEmpty()).toList());
+            LOCKS.put(transaction, CommitRule.heldAtBegin(Stream.of(ofFunction, ofCoroutine).filter(Objects::nonNull)
+                    .flatMap(scope -> scope.ownAndEnclosingLocks().stream())));
         }
     }
 
     @Override
     public void beforeCommit(TransactionExecution transaction) {
         if (transaction.isNewTransaction()) {
-            failIfLost(Objects.requireNonNullElse(LOCKS.remove(transaction), List.of()));
+            throwIfVetoed(Objects.requireNonNullElse(LOCKS.remove(transaction), List.of()));
+            throwIfVetoed(BlockingTransactionLocks.keptLocks());
         }
     }
 
     /** A manager that is no bean has no listener. */
     @Override
     public void beforeCommit(boolean readOnly) {
-        failIfLost(List.of());
+        throwIfVetoed(BlockingTransactionLocks.keptLocks());
     }
 
-    private static void failIfLost(List<LockProtectingWork> around) {
-        LockProtectingWork.findFirstLoss(around)
-                .or(() -> LockProtectingWork.findFirstLoss(BlockingTransactionLocks.keptLocks())).ifPresent(loss -> {
-                    throw loss;
-                });
+    private static void throwIfVetoed(List<LockProtectingWork> required) {
+        LockLostException veto = CommitRule.findVeto(required);
+        if (veto != null) {
+            throw veto;
+        }
     }
 
     @Override

@@ -2,7 +2,7 @@ package io.redislock.spring.boot.internal.transaction.kept;
 
 import io.redislock.reactor.internal.kept.LeaseOwner;
 import io.redislock.reactor.internal.kept.TransactionFinder.Owners;
-import io.redislock.reactor.internal.work.LockProtectingWork;
+import io.redislock.reactor.internal.work.CommitRule;
 import io.redislock.spring.boot.internal.transaction.context.TransactionState;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -133,8 +133,7 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
     }
 
     private Mono<Void> failIfLost() {
-        return owner.hasEnded() ? Mono.error(Resources.endedEarly())
-                : LockProtectingWork.findFirstLoss(owner.locks()).map(Mono::<Void>error).orElse(Mono.empty());
+        return owner.hasEnded() ? Mono.error(Resources.endedEarly()) : CommitRule.failIfVetoed(owner.locks());
     }
 
     @Override

@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.internal.transaction.kept;
 
+import io.redislock.reactor.internal.work.EnclosingLocks;
 import io.redislock.reactor.internal.work.WorkScope;
 import org.jspecify.annotations.Nullable;
 import reactor.util.context.Context;
@@ -10,7 +11,7 @@ import reactor.util.context.ContextView;
  * lock. The method's own calls inherit the marker, but are in another scope. This class can be loaded without
  * spring-tx.
  */
-public record SuspendingMethodMarker(@Nullable WorkScope callersScope) {
+public record SuspendingMethodMarker(@Nullable EnclosingLocks callersScope) {
 
     public static Context addToContext(Context caller) {
         return caller.put(SuspendingMethodMarker.class, new SuspendingMethodMarker(WorkScope.current(caller)));

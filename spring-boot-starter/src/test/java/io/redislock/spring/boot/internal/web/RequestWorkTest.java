@@ -1,66 +1,69 @@
-package io.redislock.reactor.work;
+package io.redislock.spring.boot.internal.web;
 
+import static io.redislock.spring.boot.internal.web.MockRequests.contextOf;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.reactor.internal.work.RequestWork;
-import io.redislock.reactor.support.LoggedLines;
-import io.redislock.reactor.support.VirtualLocks;
+import io.redislock.spring.boot.support.FlushedLog;
+import io.redislock.test.InMemoryLocks;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.reactivestreams.Publisher;
+import org.springframework.boot.test.system.CapturedOutput;
+import org.springframework.boot.test.system.OutputCaptureExtension;
 import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.test.scheduler.VirtualTimeScheduler;
 
 /** How long a request goes on after its client has left. */
+@ExtendWith(OutputCaptureExtension.class)
 class RequestWorkTest {
 
     private static final LockOptions STOPPING = LockOptions.defaults().stopOnCancel();
 
-    private final VirtualLocks virtual = new VirtualLocks();
-    private final ReactiveRedisLocks locks = virtual.locks;
-    private final RequestWork request = new RequestWork(true, false, null);
+    private final VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
+    private final ReactiveRedisLocks locks = new InMemoryLocks();
+    private final LockedRequest request = MockRequests.post();
     private final List<String> begun = new ArrayList<>();
     private final List<String> finished = new ArrayList<>();
     private boolean cancelled;
 
     @AfterEach
     void close() {
-        virtual.close();
+        locks.close().subscribe();
+        VirtualTimeScheduler.reset();
     }
 
     @Test
-    void endlessWorkIsCancelledAfterOneExpiryWithAWarning() {
-        try (LoggedLines log = new LoggedLines()) {
-            leaveDuring(locked("endless", 1000));
+    void endlessWorkIsCancelledAfterOneExpiryWithAWarning(CapturedOutput output) {
+        leaveDuring(locked("endless", 1000));
 
-            pass(29);
-            assertThat(cancelled).isFalse();
-            pass(1);
+        pass(29);
+        assertThat(cancelled).isFalse();
+        pass(1);
 
-            assertThat(cancelled).isTrue();
-            assertThat(locks.holds()).isEmpty();
-            assertThat(log.naming("endless")).singleElement().asString().contains("WARN", "30000 ms", "stopOnCancel");
-        }
+        assertThat(cancelled).isTrue();
+        assertThat(locks.holds()).isEmpty();
+        assertThat(linesNaming("endless", output)).singleElement().asString()
+                .contains("WARN", "30000 ms", "stopOnCancel");
     }
 
     @Test
-    void finishingWorkOutlastsTheLimitWithoutAWarning() {
-        try (LoggedLines log = new LoggedLines()) {
-            leaveDuring(locks.withLock("long", LockOptions.defaults().finishOnCancel(), lock -> step("long", 40)));
+    void finishingWorkOutlastsTheLimitWithoutAWarning(CapturedOutput output) {
+        leaveDuring(locks.withLock("long", LockOptions.defaults().finishOnCancel(), lock -> step("long", 40)));
 
-            pass(40);
+        pass(40);
 
-            assertThat(finished).containsExactly("long");
-            assertThat(log.naming("long")).isEmpty();
-        }
+        assertThat(finished).containsExactly("long");
+        assertThat(linesNaming("long", output)).isEmpty();
     }
 
     @ParameterizedTest
@@ -129,7 +132,7 @@ class RequestWorkTest {
 
     @Test
     void backgroundJobWithTheContextOfTheRequestStillRuns() {
-        Mono.delay(Duration.ofSeconds(10)).then(locked("job", 1)).contextWrite(request::addToContext).subscribe();
+        Mono.delay(Duration.ofSeconds(10)).then(locked("job", 1)).contextWrite(contextOf(request)).subscribe();
         leaveDuring(locked("order", 1).then(Mono.never()));
 
         pass(12);
@@ -140,10 +143,10 @@ class RequestWorkTest {
     @Test
     void workDoesNotBeginWhileTheCancelIsOnItsWay() {
         Disposable holder = locked("seat", 1000).subscribe();
-        Disposable waiting = locks.withLock("seat", lock -> step("insert", 1)).contextWrite(request::addToContext)
+        Disposable waiting = locks.withLock("seat", lock -> step("insert", 1)).contextWrite(contextOf(request))
                 .subscribe();
 
-        request.onDisconnect(false, () -> {
+        request.onDisconnect(() -> {
             holder.dispose();
             assertThat(locks.holds()).as("the grant overtakes the cancel").hasSize(1);
             waiting.dispose();
@@ -153,10 +156,14 @@ class RequestWorkTest {
         assertThat(locks.holds()).isEmpty();
     }
 
+    private static List<String> linesNaming(String key, CapturedOutput output) {
+        return FlushedLog.read(output).lines().filter(line -> line.contains('"' + key + '"')).toList();
+    }
+
     private void leaveDuring(Publisher<?> handler) {
-        Disposable running = Flux.from(handler).contextWrite(request::addToContext)
-                .subscribe(null, null, request::onEnd);
-        request.onDisconnect(false, () -> {
+        Disposable running = Flux.from(handler).contextWrite(contextOf(request))
+                .subscribe(null, null, () -> request.end().subscribe());
+        request.onDisconnect(() -> {
             cancelled = true;
             running.dispose();
         });
@@ -172,6 +179,6 @@ class RequestWorkTest {
     }
 
     private void pass(int seconds) {
-        virtual.pass(Duration.ofSeconds(seconds));
+        time.advanceTimeBy(Duration.ofSeconds(seconds));
     }
 }

@@ -1,13 +1,12 @@
-package io.redislock.reactor.work;
+package io.redislock.spring.boot.internal.web;
 
+import static io.redislock.spring.boot.internal.web.MockRequests.contextOf;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.reactor.internal.work.RequestLoop;
-import io.redislock.reactor.internal.work.RequestWork;
-import io.redislock.reactor.support.VirtualLocks;
+import io.redislock.test.InMemoryLocks;
 import io.redislock.testsupport.Await;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -28,12 +27,13 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 import reactor.core.scheduler.Schedulers;
+import reactor.test.scheduler.VirtualTimeScheduler;
 
 /** Which results return to the event loop of their request. The test runs the loop's tasks itself. */
 class RequestLoopTest {
 
-    private final VirtualLocks virtual = new VirtualLocks();
-    private final ReactiveRedisLocks locks = virtual.locks;
+    private final VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
+    private final ReactiveRedisLocks locks = new InMemoryLocks();
     private final Queue<Runnable> tasks = new ArrayDeque<>();
     private final Sinks.Empty<Void> gate = Sinks.empty();
     private final List<Object> results = new ArrayList<>();
@@ -41,14 +41,14 @@ class RequestLoopTest {
     private boolean shutDown;
     private Selector sockets;
     private Thread loop;
-    private RequestWork request;
+    private LockedRequest request;
 
     @BeforeEach
     void startLoop() throws IOException {
         CompletableFuture<RequestLoop> started = new CompletableFuture<>();
         sockets = Selector.open();
         loop = new Thread(() -> {
-            started.complete(new RequestLoop(this::enqueue, () -> onEventLoop));
+            started.complete(new RequestLoop(Thread.currentThread(), this::enqueue, () -> onEventLoop));
             try {
                 sockets.select();
             } catch (IOException failure) {
@@ -59,7 +59,7 @@ class RequestLoopTest {
             }
         });
         loop.start();
-        request = new RequestWork(true, false, started.join());
+        request = MockRequests.postOn(started.join());
         Await.until("the loop is idle", () -> loop.getStackTrace()[0].isNativeMethod()
                 && loop.getStackTrace()[0].getClassName().startsWith("sun.nio.ch"));
     }
@@ -69,7 +69,8 @@ class RequestLoopTest {
         loop.interrupt();
         loop.join();
         sockets.close();
-        virtual.close();
+        locks.close().subscribe();
+        VirtualTimeScheduler.reset();
     }
 
     @Test
@@ -79,7 +80,7 @@ class RequestLoopTest {
         assertThat(locks.holds()).isEmpty();
 
         tasks.remove().run();
-        virtual.pass(Duration.ofSeconds(1));
+        time.advanceTimeBy(Duration.ofSeconds(1));
 
         assertThat(results).containsExactly("order");
     }
@@ -88,7 +89,7 @@ class RequestLoopTest {
     void loopThatDoesNotStartTheResultLosesIt() {
         handle(locked("order"));
 
-        virtual.pass(Duration.ofMillis(50));
+        time.advanceTimeBy(Duration.ofMillis(50));
         assertThat(results).containsExactly("order");
 
         tasks.remove().run();
@@ -154,7 +155,7 @@ class RequestLoopTest {
 
     @Test
     void configuredSchedulerKeepsItsResults() {
-        ReactiveRedisLocks scheduled = virtual.locksOn(Schedulers.immediate());
+        ReactiveRedisLocks scheduled = new InMemoryLocks(LockOptions.defaults(), Schedulers.immediate());
 
         handle(scheduled.withLock("order", lock -> Mono.just("order")));
 
@@ -163,7 +164,7 @@ class RequestLoopTest {
 
     @Test
     void jobThatOutlivesItsRequestLeavesTheLoopAlone() {
-        request.onEnd();
+        request.end().subscribe();
 
         handle(locked("order"));
 
@@ -173,11 +174,11 @@ class RequestLoopTest {
     @Test
     void renewalAndLossNeedNoLoop() {
         handle(locks.withLock("long", LockOptions.defaults().expiry(Duration.ofSeconds(3)), lock -> Mono.never()));
-        virtual.pass(Duration.ofSeconds(10));
+        time.advanceTimeBy(Duration.ofSeconds(10));
         assertThat(results).isEmpty();
 
         locks.query("long").flatMap(owner -> locks.release("long", owner)).subscribe();
-        virtual.pass(Duration.ofSeconds(3));
+        time.advanceTimeBy(Duration.ofSeconds(3));
 
         assertThat(results).singleElement().isInstanceOf(LockLostException.class);
         assertThat(tasks).isEmpty();
@@ -207,6 +208,6 @@ class RequestLoopTest {
     }
 
     private void handle(Publisher<?> handler) {
-        Flux.from(handler).contextWrite(request::addToContext).subscribe(results::add, results::add);
+        Flux.from(handler).contextWrite(contextOf(request)).subscribe(results::add, results::add);
     }
 }

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.work;
+package io.redislock.spring.boot.internal.web;
 
 import io.redislock.reactor.internal.thread.OffloadedTask;
 import io.redislock.reactor.internal.time.Deadline;
@@ -25,12 +25,12 @@ import reactor.core.scheduler.Schedulers;
  * <li>that has called a lock, or ended its work, on a thread that may block. The steps after it may block too.
  * </ul>
  */
-public final class RequestLoop {
+final class RequestLoop {
 
     /** Longer than a task waits on a loop that is merely busy. */
     private static final Duration PATIENCE = Duration.ofMillis(50);
 
-    private final Thread thread = Thread.currentThread();
+    private final Thread thread;
     private final Executor loop;
     private final BooleanSupplier isOnAnyEventLoop;
     private final AtomicBoolean resultIsDue = new AtomicBoolean();
@@ -38,8 +38,8 @@ public final class RequestLoop {
     private volatile boolean spared;
     private volatile boolean callerMayBlock;
 
-    /** This must be called on the given event loop. */
-    public RequestLoop(Executor loop, BooleanSupplier isOnAnyEventLoop) {
+    RequestLoop(Thread thread, Executor loop, BooleanSupplier isOnAnyEventLoop) {
+        this.thread = thread;
         this.loop = loop;
         this.isOnAnyEventLoop = isOnAnyEventLoop;
     }
@@ -76,7 +76,7 @@ public final class RequestLoop {
      * @param late gets the result if the caller may block, or the loop fails to start it.
      *     It may be called on a timer thread.
      */
-    public boolean tryDeliver(Runnable result, Deadlines deadlines, Executor late) {
+    boolean tryDeliver(Runnable result, Deadlines deadlines, Executor late) {
         resultIsDue.set(false);
         if (callerMayBlock) {
             late.execute(result); // The connection to Redis has an event loop too.

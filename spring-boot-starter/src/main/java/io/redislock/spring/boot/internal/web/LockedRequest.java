@@ -1,0 +1,202 @@
+package io.redislock.spring.boot.internal.web;
+
+import io.netty.buffer.ByteBuf;
+import io.redislock.reactor.internal.kept.KeepingResponse;
+import io.redislock.reactor.internal.kept.LeaseOwner;
+import io.redislock.reactor.internal.time.Deadlines;
+import io.redislock.reactor.internal.time.TimeSource;
+import io.redislock.reactor.internal.work.EnclosingRequest;
+import io.redislock.reactor.internal.work.EnclosingWork;
+import io.redislock.reactor.internal.work.WorkKind;
+import java.util.concurrent.Executor;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import org.springframework.http.HttpHeaders;
+import org.springframework.http.server.reactive.ServerHttpRequest;
+import org.springframework.http.server.reactive.ServerHttpResponse;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+import reactor.core.publisher.Mono;
+import reactor.util.context.ContextView;
+
+/** What a request needs only once it calls a lock, or its client leaves. */
+public final class LockedRequest implements EnclosingRequest, KeepingResponse {
+
+    private final ServerHttpRequest request;
+    private final ServerHttpResponse response;
+    private final DisconnectRule rule;
+    private final boolean outlastsClient;
+    private final @Nullable RequestLoop loop;
+    private final Consumer<Throwable> abort;
+    private final RequestWork work = new RequestWork();
+    private final LeaseOwner locks = LeaseOwner.of(this);
+    private final DroppedBody streamedBody = new DroppedBody();
+    private final Disposable.Swap singleBody = Disposables.swap();
+    private final AtomicBoolean calledLock = new AtomicBoolean();
+    private volatile boolean begun;
+    private volatile boolean over;
+    private volatile boolean hasLateBuffers;
+    private volatile boolean writingFile;
+
+    /** @param loop {@code null} if the server does not run on Netty */
+    LockedRequest(DisconnectRule rule, @Nullable RequestLoop loop, Consumer<Throwable> abort) {
+        this.request = rule.request();
+        this.response = rule.response();
+        this.rule = rule;
+        this.outlastsClient = rule.canWorkOutlastClient();
+        this.loop = loop;
+        this.abort = abort;
+    }
+
+    /** Whether the request has been given a lock, so that repeating it could repeat what it has done. */
+    public static boolean hasBegun(ContextView context) {
+        return EnclosingRequest.of(context) instanceof LockedRequest request && request.begun;
+    }
+
+    // ---- the server's side -----------------------------------------------------------------------------------------
+
+    /** @param cancel runs now, later on any thread, or never if the request ends first */
+    void onDisconnect(Runnable cancel) {
+        response.beforeCommit(() -> Mono.defer(this::preventFutileWrite));
+        if (response.isCommitted()) {
+            singleBody.dispose();
+        }
+        work.onDisconnect(rule.mayWait(), () -> {
+            cancel.run();
+            cleanUp().onErrorComplete().subscribe();
+        });
+    }
+
+    /**
+     * A body that is written to a closed connection fails, and the application's exception handlers would report that.
+     * A response without a body does not fail, and further steps may follow it. A stream of buffers that exist already
+     * is read to its end, because a cancel would drop them unreleased.
+     */
+    private Mono<Void> preventFutileWrite() {
+        Mono<Void> drain = hasLateBuffers ? streamedBody.prepareDrain() : null;
+        if (drain == null && response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE) == null) {
+            singleBody.dispose();
+        } else {
+            LastCommitAction.add(response, work::stopWaiting);
+        }
+        return drain == null ? Mono.empty() : drain;
+    }
+
+    /** Call this when the request has completed or failed. Subscribe to the result, which fails with a loss. */
+    Mono<Void> end() {
+        work.onEnd();
+        return cleanUp();
+    }
+
+    private Mono<Void> cleanUp() {
+        over = true;
+        if (calledLock.get()) {
+            streamedBody.cancelIfUnread(response);
+        }
+        return locks.end();
+    }
+
+    /**
+     * Any body may be read from a service's file, but server-sent events would keep that file's lock for ever. The
+     * response's type alone does not show them, because Spring 6 gives that type to any stream of buffers.
+     */
+    private Mono<Void> onCommit() {
+        writingFile = response.getHeaders().getFirst(HttpHeaders.ACCEPT_RANGES) != null;
+        if (!writingFile
+                && DisconnectRule.isOfServerSentEvents(response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE))
+                && DisconnectRule.isOfServerSentEvents(request.getHeaders().getFirst(HttpHeaders.ACCEPT))) {
+            locks.giveUpTentativeLeases();
+        }
+        return streamedBody;
+    }
+
+    // ---- the locks' side -------------------------------------------------------------------------------------------
+
+    @Override
+    public <T> Mono<T> admit(ContextView call, TimeSource time, Mono<T> acquisition) {
+        if (loop != null) {
+            loop.onLockCall();
+        }
+        if (calledLock.getAndSet(true)) {
+            return work.admit(call, time, acquisition);
+        }
+        response.beforeCommit(this::onCommit);
+        if (DisconnectRule.isOnNetty(response)) {
+            CutOffBody.protect(request);
+        }
+        return streamedBody.findBehind(work.admit(call, time, acquisition), () -> {
+            if (over) {
+                streamedBody.cancelIfUnread(response);
+            }
+        });
+    }
+
+    @Override
+    public Disposable track(Work started) {
+        begun = true;
+        if (loop != null && (started.scope() == null || !started.scope().isNested())) {
+            loop.onOutermostLockGranted();
+        }
+        return outlastsClient && started.kind() != WorkKind.BARE_HANDLE ? work.track(started, rule.awaits(started))
+                : Disposables.disposed();
+    }
+
+    @Override
+    public void onSingleBody(EnclosingWork handler) {
+        Work call = work.find(handler);
+        if (call != null) {
+            singleBody.update(track(new Work(WorkKind.SINGLE_RESULT, call.key(), call.options(), call.skipsIfBusy(),
+                    call.expiry(), call.time(), null)));
+        }
+    }
+
+    @Override
+    public @Nullable Mono<Boolean> cancelInTransit() {
+        return outlastsClient ? work.cancelInTransit() : null;
+    }
+
+    @Override
+    public void onWorkEnded() {
+        if (loop != null) {
+            loop.onWorkEnded();
+        }
+    }
+
+    @Override
+    public boolean tryDeliver(Runnable result, Deadlines deadlines, Executor late) {
+        return loop != null && !work.isAbandoned() && loop.tryDeliver(result, deadlines, late);
+    }
+
+    @Override
+    public void onResult(Object result) {
+        if (work.isAbandoned() && PooledBuffers.areIn(result)) {
+            hasLateBuffers = true;
+        }
+    }
+
+    /** Reactor Netty itself releases the {@code ByteBuf}s of its streams, unless they have been retained. */
+    @Override
+    public void onDropped(Object value, boolean ofStream, Runnable discardHooks) {
+        if (!work.isAbandoned() || ofStream && value instanceof ByteBuf) {
+            discardHooks.run();
+        } else {
+            PooledBuffers.release(value, discardHooks);
+        }
+    }
+
+    @Override
+    public LeaseOwner locks() {
+        return locks;
+    }
+
+    @Override
+    public void abort(Throwable loss) {
+        abort.accept(loss);
+    }
+
+    @Override
+    public boolean isWritingFile() {
+        return writingFile;
+    }
+}
