@@ -11,6 +11,7 @@ import io.redislock.testsupport.Await;
 import java.io.IOException;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -102,6 +103,33 @@ class UnreportedEndTest {
 
             assertThat(heldKeys()).isEmpty();
         });
+    }
+
+    @Test
+    void largeTransactionHasItsCallbacksSortedRarelyAndHarmsNoLaterOne() {
+        AtomicInteger comparisons = new AtomicInteger();
+        run(context -> {
+            assertThatThrownBy(() -> jdbc.executeWithoutResult(status -> {
+                for (int item = 0; item < 2000; item++) {
+                    lock("a");
+                    TransactionSynchronizationManager.registerSynchronization(new TransactionSynchronization() {
+                        @Override
+                        public int getOrder() {
+                            comparisons.incrementAndGet();
+                            return LOWEST_PRECEDENCE;
+                        }
+                    });
+                }
+                lockAndFailCommit("a");
+            })).isInstanceOf(IOException.class);
+
+            jdbc.executeWithoutResult(status -> {
+                lock("b");
+                assertThat(heldKeys()).containsExactly("b");
+            });
+        });
+
+        assertThat(comparisons).as("a sort for each call would make four million").hasValueLessThan(400_000);
     }
 
     private void failCommit(TransactionTemplate transaction, String key) {

@@ -36,6 +36,7 @@ import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.core.io.FileSystemResource;
 import org.springframework.core.io.Resource;
 import org.springframework.http.server.reactive.ServerHttpResponseDecorator;
+import org.springframework.web.reactive.function.BodyInserters;
 import org.springframework.web.reactive.function.server.RouterFunction;
 import org.springframework.web.reactive.function.server.RouterFunctions;
 import org.springframework.web.reactive.function.server.ServerRequest;
@@ -151,17 +152,19 @@ class ResponseEndTest {
         assertThat(filterSignals.get(id)).isNotEqualTo(SignalType.ON_ERROR);
     }
 
+    /** The connection is closed right after the write, because an earlier close can cancel an unlocked file too. */
     @Test
     void completeDownloadCompletesTheFilters() throws IOException {
-        answers.put(id, request -> methods.file(id, file, Mono.empty()).flatMap(ok()::bodyValue));
+        answers.put(id, request -> {
+            Channel channel = channelOf(request);
+            return methods.file(id, file, Mono.empty()).flatMap(content -> ok().body((response, context) ->
+                    BodyInserters.fromResource(content).insert(response, context).doFinally(end -> channel.close())));
+        });
 
         for (int round = 0; round < 30; round++) {
             filterSignals.remove(id);
             try (Socket client = connect("Content-Length: 0")) {
-                StringBuilder response = new StringBuilder();
-                while (!response.toString().endsWith("\r\n\r\ncontent")) {
-                    response.append((char) client.getInputStream().read());
-                }
+                assertThat(client.getInputStream()).asString(StandardCharsets.UTF_8).endsWith("\r\n\r\ncontent");
             }
 
             Await.until("the request has ended", () -> filterSignals.containsKey(id));
@@ -169,9 +172,12 @@ class ResponseEndTest {
         }
     }
 
+    private static Channel channelOf(ServerRequest request) {
+        return ServerHttpResponseDecorator.<Connection>getNativeResponse(request.exchange().getResponse()).channel();
+    }
+
     private static Mono<Void> whenClientHasLeft(ServerRequest request) {
-        Channel channel = ServerHttpResponseDecorator.<Connection>getNativeResponse(request.exchange().getResponse())
-                .channel();
+        Channel channel = channelOf(request);
         // Netty queues its own handling of the close just after it has called this listener.
         return Mono.create(sink -> channel.closeFuture().addListener(closed ->
                 channel.eventLoop().execute(() -> channel.eventLoop().execute(sink::success))));

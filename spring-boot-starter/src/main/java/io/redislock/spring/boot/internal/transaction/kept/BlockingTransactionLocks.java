@@ -51,18 +51,21 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
     private static final Map<Object, Owners> BY_CALLER = Collections.synchronizedMap(new WeakHashMap<>());
     /** How many open transactions have an entry there. All other calls are spared its monitor while there is none. */
     private static final AtomicInteger WITH_CALLERS = new AtomicInteger();
+    private static final int CALLBACKS_PER_SKIPPED_LOOK = 32;
 
     private final LeaseOwner owner;
     private final @Nullable BlockingTransactionLocks outer;
     private final AtomicBoolean hasCallers = new AtomicBoolean();
+    private final BooleanSupplier isOver;
     private final Disposable timer;
     private volatile boolean endUnreported;
     private boolean suspended;
+    private int looksToSkip;
 
     private BlockingTransactionLocks(@Nullable BlockingTransactionLocks outer) {
         Collection<Object> resources = TransactionSynchronizationManager.getResourceMap().values();
-        BooleanSupplier isOver = Resources.newEndCheck(resources);
         Thread thread = Thread.currentThread();
+        this.isOver = Resources.newEndCheck(resources);
         this.outer = outer;
         this.owner = Resources.newOwner(resources);
         this.timer = Resources.moment().repeat().any(tick -> !thread.isAlive() || isOver.getAsBoolean())
@@ -162,6 +165,9 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
 
     /** Frees the keys of this thread's transactions whose end was not reported. */
     public static void endUnreported() {
+        for (BlockingTransactionLocks open = INNERMOST.get(); open != null; open = open.outer) {
+            open.looksToSkip = 0;
+        }
         findInnermost();
     }
 
@@ -175,9 +181,25 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
         return innermost;
     }
 
+    /**
+     * Spring sorts its callbacks for each look, and an import may add one for each item. Among many, this therefore
+     * often trusts the connection instead, and registers again in case a later transaction has reused it.
+     */
     private boolean isRegistered() {
-        return TransactionSynchronizationManager.isSynchronizationActive()
-                && TransactionSynchronizationManager.getSynchronizations().contains(this);
+        if (!TransactionSynchronizationManager.isSynchronizationActive()) {
+            return false;
+        } else if (looksToSkip-- > 0 && !owner.hasEnded() && !isOver.getAsBoolean()) {
+            register();
+            return true;
+        }
+        List<TransactionSynchronization> callbacks = TransactionSynchronizationManager.getSynchronizations();
+        looksToSkip = callbacks.size() / CALLBACKS_PER_SKIPPED_LOOK;
+        return callbacks.contains(this);
+    }
+
+    private void register() {
+        TransactionSynchronizationManager.registerSynchronization(this);
+        TransactionSynchronizationManager.registerSynchronization(LostLockCommitVeto.INSTANCE);
     }
 
     private static BlockingTransactionLocks addUnlessCurrent(@Nullable BlockingTransactionLocks innermost) {
@@ -185,8 +207,7 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
             return innermost;
         }
         BlockingTransactionLocks added = new BlockingTransactionLocks(innermost);
-        TransactionSynchronizationManager.registerSynchronization(added);
-        TransactionSynchronizationManager.registerSynchronization(LostLockCommitVeto.INSTANCE);
+        added.register();
         INNERMOST.set(added);
         return added;
     }
