@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.composed;
 
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.LeaseClock;
+import io.redislock.reactor.internal.operator.Backoff;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -63,25 +64,11 @@ public final class WaitBudget {
     }
 
     public static Duration totalWait(LockOptions options) {
-        return Collections.min(List.of(options.waitAtMost().orElse(ENDLESS_DURATION), totalRetryDelay(options),
+        return Collections.min(List.of(options.waitAtMost().orElse(ENDLESS_DURATION), Backoff.totalDelay(options),
                 ENDLESS_DURATION));
     }
 
     public static LockOptions withEndlessWait(LockOptions options) {
         return options.waitAtMost(ENDLESS_DURATION).retry(Long.MAX_VALUE, options.retryDelay());
-    }
-
-    /** Ignores jitter. The sum is a {@code double}, whose cast to {@code long} saturates instead of overflowing. */
-    private static Duration totalRetryDelay(LockOptions options) {
-        double delay = options.retryDelay().toNanos();
-        double maxDelay = Math.max(delay, options.maxRetryDelay().toNanos());
-        double sum = 0;
-        long retries = options.maxRetries();
-        while (retries > 0 && delay < maxDelay) {
-            sum += delay;
-            delay *= 2;
-            retries--;
-        }
-        return Duration.ofNanos((long) (sum + retries * maxDelay));
     }
 }

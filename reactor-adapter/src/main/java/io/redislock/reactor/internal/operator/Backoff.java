@@ -36,6 +36,20 @@ public final class Backoff {
         return Objects.requireNonNull(recorder.delay, "retries were exhausted");
     }
 
+    /** Ignores jitter. The sum is a {@code double}, whose cast to {@code long} saturates instead of overflowing. */
+    public static Duration totalDelay(LockOptions options) {
+        double delay = options.retryDelay().toNanos();
+        double maxDelay = Math.max(delay, options.maxRetryDelay().toNanos());
+        double sum = 0;
+        long retries = options.maxRetries();
+        while (retries > 0 && delay < maxDelay) {
+            sum += delay;
+            delay *= 2;
+            retries--;
+        }
+        return Duration.ofNanos((long) (sum + retries * maxDelay));
+    }
+
     /** Records what is scheduled and never runs it. */
     private static final class Recorder implements Scheduler {
 

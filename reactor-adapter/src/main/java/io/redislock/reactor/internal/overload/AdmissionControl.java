@@ -96,8 +96,11 @@ public final class AdmissionControl {
     }
 
     public PendingCallCategory admit(LockKey key, LockOptions options, CallOrigin origin, int waitersForKey) {
-        return admit(key, options, origin, waitersForKey,
-                waitersForKey == 0 ? PendingCallCategory.FIRST_OF_KEY : PendingCallCategory.BEHIND_ANOTHER);
+        return admit(key, options, origin, waitersForKey, categoryBehind(waitersForKey));
+    }
+
+    public static PendingCallCategory categoryBehind(int waitersForKey) {
+        return waitersForKey == 0 ? PendingCallCategory.FIRST_OF_KEY : PendingCallCategory.BEHIND_ANOTHER;
     }
 
     /**
@@ -112,6 +115,12 @@ public final class AdmissionControl {
         if (unreachable != null) {
             throw unreachable;
         }
+        return admitDespiteOutage(key, options, origin, waitersForKey, wanted);
+    }
+
+    /** As {@link #admit}, for a call that may wait until Redis is reachable again. */
+    public PendingCallCategory admitDespiteOutage(LockKey key, LockOptions options, CallOrigin origin,
+            int waitersForKey, PendingCallCategory wanted) {
         PendingCallCategory slot;
         boolean belowLimit;
         synchronized (this) {

@@ -49,6 +49,7 @@ public final class OutageReporter {
     private final String recoveryMessage;
     private final PerSubjectThrottle warningLimit;
     private final Function<String, ?> serverOf;
+    private final OutageAges ages;
 
     /** The highest kind that has failed in this outage. Successful calls read it without synchronizing. */
     private volatile int failingKindOrdinal = NOT_FAILING;
@@ -76,6 +77,7 @@ public final class OutageReporter {
         this.warningFormat = warningFormat;
         this.recoveryMessage = recoveryMessage;
         this.serverOf = serverOf;
+        this.ages = new OutageAges(time, serverOf);
         this.warningLimit = new PerSubjectThrottle(time, WARNING_INTERVAL, MAX_CAUSES_PER_INTERVAL);
     }
 
@@ -127,7 +129,14 @@ public final class OutageReporter {
         log.warn(warningFormat, text);
     }
 
+    public OutageAges ages() {
+        return ages;
+    }
+
     public void onSuccess(CallKind kind, String key) {
+        if (kind != CallKind.QUERY) { // a server that takes no writes may answer queries
+            ages.onSuccess(key);
+        }
         if (kind.ordinal() >= failingKindOrdinal && serverOf.apply(key).equals(serverOf.apply(failedKey))
                 && endOutageIfRecovered(kind)) {
             log.info(recoveryMessage);

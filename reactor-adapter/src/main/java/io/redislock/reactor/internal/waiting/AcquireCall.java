@@ -107,14 +107,21 @@ abstract class AcquireCall {
         };
     }
 
-    /** Signals an error and returns false if the call is refused, or Redis is known to be unreachable. */
-    boolean tryAdmit(CoreSubscriber<? super HeldLease> actual, int waitersAhead) {
+    /**
+     * Signals an error and returns false if the call is refused.
+     *
+     * @param despiteOutage whether to admit the call even if Redis is known to be unreachable
+     */
+    boolean tryAdmit(CoreSubscriber<? super HeldLease> actual, CallContext call, int waitersAhead,
+            boolean despiteOutage) {
         subscriber = actual;
-        CallContext call = CallContext.of(subscriberContext());
         nested = call.isInsideRunningWork();
         leaderCandidate = call.isForLeaderTerm();
+        AdmissionControl admission = environment.admission();
         try {
-            admissionSlot = environment.admission().admit(key, options, admissionOrigin(), waitersAhead);
+            admissionSlot = !despiteOutage ? admission.admit(key, options, admissionOrigin(), waitersAhead)
+                    : admission.admitDespiteOutage(key, options, admissionOrigin(), waitersAhead,
+                            AdmissionControl.categoryBehind(waitersAhead));
             return true;
         } catch (StoreFailure refusal) {
             signalUnavailable(refusal);

@@ -13,7 +13,10 @@ import io.redislock.reactor.internal.overload.AdmissionControl;
 import io.redislock.reactor.internal.queue.CrossProcessQueueManager;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.TimeSource;
+import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.EnclosingLocks;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -70,14 +73,34 @@ public final class LockTable implements KeyWatcher, LocalWaitersLeaseListener {
             @Override
             public void subscribe(CoreSubscriber<? super HeldLease> subscriber) {
                 subscriber.onSubscribe(Operators.emptySubscription());
-                String key = waiter.key().onTheWire();
-                if (waiter.tryAdmit(subscriber, waitersFor(key))) {
-                    while (!entry(key).join(waiter)) {
-                        // The entry has ended in between, and has left the table.
-                    }
-                }
+                start(waiter, subscriber);
             }
         };
+    }
+
+    /** A candidate for leader does not wait for Redis, because its election already deals with an outage. */
+    private void start(Waiter waiter, CoreSubscriber<? super HeldLease> subscriber) {
+        CallContext call = CallContext.of(subscriber.currentContext());
+        EnclosingLocks outer = call.enclosingRunningScope();
+        if (outer != null && !call.isForLeaderTerm()) {
+            waiter.outageWait = new OutageWait(waiter, outer, () -> join(waiter));
+        }
+        boolean mayRideOut = waiter.outageWait != null;
+        if (waiter.tryAdmit(subscriber, call, waitersFor(waiter.key().onTheWire()), mayRideOut)) {
+            StoreFailure unreachable = !mayRideOut ? null
+                    : environment.store().unreachable(waiter.key(), waiter.options.commandTimeout());
+            if (unreachable == null) {
+                join(waiter);
+            } else {
+                waiter.onFailure(unreachable);
+            }
+        }
+    }
+
+    private void join(Waiter waiter) {
+        while (!entry(waiter.key().onTheWire()).join(waiter)) {
+            // The entry has ended in between, and has left the table.
+        }
     }
 
     public void cancel(Waiter waiter) {

@@ -5,7 +5,9 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.operator.Backoff;
+import io.redislock.reactor.internal.store.StoreFailure;
 import java.time.Duration;
+import org.jspecify.annotations.Nullable;
 
 /**
  * An {@link AcquireCall} in the {@link WaitQueue} of its key: what it waits for next, and how many retries and how much
@@ -35,6 +37,9 @@ public final class Waiter extends AcquireCall {
     long arrival;
     long dueNanos;
 
+    /** Only a nested call has one. It is set before the waiter first joins its entry. */
+    @Nullable OutageWait outageWait;
+
     private long endNanos;
     private long retries;
     /** The end of the last hold-back that did not count against the command timeout. */
@@ -48,6 +53,15 @@ public final class Waiter extends AcquireCall {
     /** A waiter goes ahead of those with a lower rank, because a larger limit of permits may fit where theirs fails. */
     int rank() {
         return sharing().kind() == SharingMode.Kind.PERMITS ? sharing().maxHolders() : 0;
+    }
+
+    /** Ends the call as unavailable, unless it may ride out the failure. Call this outside the key's monitor. */
+    void onFailure(Throwable reason) {
+        if (outageWait != null && reason instanceof StoreFailure failure) {
+            outageWait.onFailure(failure);
+        } else {
+            signalUnavailable(reason);
+        }
     }
 
     boolean isAwaiting() {
@@ -101,7 +115,7 @@ public final class Waiter extends AcquireCall {
 
     /** The earliest moment from which the command timeout counts. */
     long timedFromNanos() {
-        return Math.max(startNanos, heldUntilNanos);
+        return Math.max(outageWait == null ? startNanos : outageWait.joinedNanos(), heldUntilNanos);
     }
 
     long timeoutNanos() {

@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.work;
 import io.redislock.LockOptions;
 import io.redislock.LockState;
 import io.redislock.internal.protocol.LockKey;
+import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import reactor.util.context.ContextView;
 
@@ -13,6 +14,8 @@ import reactor.util.context.ContextView;
 public interface UndecoratedGrantedLock extends LockProtectingWork {
 
     LockState state();
+
+    Duration remaining();
 
     LockKey lockKey();
 
