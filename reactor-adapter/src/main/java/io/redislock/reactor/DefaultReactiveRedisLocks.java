@@ -14,6 +14,7 @@ import io.redislock.reactor.internal.flight.SingleFlight;
 import io.redislock.reactor.internal.flight.SingleFlightRegistry;
 import io.redislock.reactor.internal.holding.CallbackThreadChooser;
 import io.redislock.reactor.internal.holding.Drain;
+import io.redislock.reactor.internal.holding.DrainHold;
 import io.redislock.reactor.internal.holding.HolderNoteWriter;
 import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
@@ -175,8 +176,11 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     @Override
     public Mono<LockInfo> inspect(String key) {
         LockKey lockKey = lockKey(key);
-        return signals.publishOrReleaseIfCancelled(lockKey,
-                new InspectCall(store, time, closing, notes, table, lockKey, defaults)::createLockInfoSource);
+        return Mono.deferContextual(context -> {
+            DrainHold.beginIfPresent(context, closing);
+            return signals.publishOrReleaseIfCancelled(lockKey,
+                    new InspectCall(store, time, closing, notes, table, lockKey, defaults)::createLockInfoSource);
+        });
     }
 
     @Override

@@ -104,8 +104,7 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
             call = attempt;
             leases.excludeValueFromReplay(key, value);
             CallContext caller = CallContext.of(context);
-            boolean nested = caller.isInsideRunningWork();
-            context.<DrainHold>getOrEmpty(DrainHold.class).ifPresent(hold -> hold.begin(closing));
+            boolean nested = DrainHold.beginIfPresent(context, closing) || caller.isInsideRunningWork();
             return closing.mustRejectAcquisition(nested)
                     ? refusal(key, nested ? null : caller.enclosingRunningScope(), context)
                     : attempt.admitAndSend(table.admission(), key,

@@ -30,8 +30,9 @@ import org.springframework.aot.hint.annotation.Reflective;
  * before the lock is released. A loss also rolls back a JDBC or JPA transaction in the method's coroutine. In a
  * pipeline, run one inside {@code withLockCallable}: if it merely runs on another scheduler, it commits after a loss.
  *
- * <p>With {@code @Scheduled(cron = ..)} on the same method and no minimum hold, one instance claims each tick and takes
- * the lock, and the others skip that tick. Any other call of the method is an ordinary locked call.
+ * <p>With {@code @Scheduled(cron = ..)} on the same method and no minimum hold, one instance runs each tick. If the one
+ * that has claimed it declines, stops or dies before the method begins, another takes it over. Any other call of the
+ * method is an ordinary locked call.
  *
  * <p>A call from within the same bean does not pass the proxy, and so takes no lock. That fails the startup, unless
  * {@link #suppressWarnings()} allows it.
@@ -90,8 +91,9 @@ public @interface Locked {
     String autoRenew() default "";
 
     /**
-     * {@return for jobs: how long others are kept out at least, also when the job ends sooner} So a process whose clock
-     * is late does not run it again. Nothing waits for it. See {@link LockOptions#holdAtLeast}.
+     * {@return for jobs: how long others are kept out at least, also when the job ends sooner} It is the period of
+     * a job without a cron. A cron job needs none, and claims no ticks if it has one. Nothing waits for it. See
+     * {@link LockOptions#holdAtLeast}.
      */
     String atLeast() default "";
 

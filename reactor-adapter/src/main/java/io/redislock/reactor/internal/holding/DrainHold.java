@@ -3,10 +3,12 @@ package io.redislock.reactor.internal.holding;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
+import reactor.util.context.ContextView;
 
 /**
- * Makes a drain wait for a caller whose {@code take} obliges it to go on, although it holds no lease yet. Put it into
- * the context of that call, under its class, and dispose of it once the caller has its lock or has given up.
+ * Makes a drain wait for a caller that must go on although it holds no lease yet, and admit its calls of {@code take}.
+ * Put it into the context of those calls, under its class, and dispose of it once the caller has its lock or has given
+ * up. It begins with the first {@code take} or {@code inspect}, which tells it the locks behind any decorators.
  */
 public final class DrainHold implements Disposable {
 
@@ -15,36 +17,55 @@ public final class DrainHold implements Disposable {
     @GuardedBy("this")
     private ShutdownPhaseTracker.@Nullable PendingOperation pending;
     @GuardedBy("this")
+    private boolean needed = true;
+    @GuardedBy("this")
     private boolean disposed;
     @GuardedBy("this")
     private boolean tooLate;
 
-    public synchronized void begin(ShutdownPhaseTracker ofLocks) {
-        if (shutdown == null && !disposed) {
-            shutdown = ofLocks;
+    /** Returns whether the context has a hold for which the drain waits. */
+    public static boolean beginIfPresent(ContextView context, ShutdownPhaseTracker ofLocks) {
+        return context.<DrainHold>getOrEmpty(DrainHold.class).filter(hold -> hold.begin(ofLocks)).isPresent();
+    }
+
+    private synchronized boolean begin(ShutdownPhaseTracker ofLocks) {
+        shutdown = ofLocks;
+        if (pending == null && needed && !disposed) {
             pending = ofLocks.delayDrain();
             tooLate = ofLocks.mustRejectAcquisition(false);
         }
+        return pending != null && !tooLate;
     }
 
-    /** Whether closing had begun before the first {@code take}, which was therefore not sent. */
-    public synchronized boolean cameTooLate() {
-        return tooLate;
-    }
-
-    public synchronized boolean areLocksClosed() {
-        return shutdown != null && shutdown.isClosed();
-    }
-
-    @Override
-    public void dispose() {
-        ShutdownPhaseTracker.PendingOperation ended;
+    /** A hold that is needed again begins with the next call. */
+    public void setNeeded(boolean isNeeded) {
+        ShutdownPhaseTracker.PendingOperation ended = null;
         synchronized (this) {
-            disposed = true;
-            ended = pending;
+            needed = isNeeded;
+            if (!isNeeded) {
+                ended = pending;
+                pending = null;
+            }
         }
         if (ended != null) {
             ended.markDone();
         }
+    }
+
+    /** Whether the drain had begun before the hold. Any {@code take} fails then. */
+    public synchronized boolean cameTooLate() {
+        return tooLate;
+    }
+
+    public synchronized boolean hasDrainBegun() {
+        return shutdown != null && shutdown.mustRejectAcquisition(false);
+    }
+
+    @Override
+    public void dispose() {
+        synchronized (this) {
+            disposed = true;
+        }
+        setNeeded(false);
     }
 }

@@ -2,16 +2,21 @@ package io.redislock.spring.boot.guide;
 
 import io.redislock.testsupport.Await;
 import java.time.LocalDate;
+import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.LinkedBlockingQueue;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 
 /** The application's own code in the guide, shared by both instances. Each run lasts until the test ends it. */
 final class ControlledWork
         implements OrderController.Payments, Products.Catalog, ReportCache.Reports, Jobs.Tasks, Bookings.Billing {
+
+    final Set<String> toInvoice = ConcurrentHashMap.newKeySet();
 
     private final Map<String, String> receipts = new ConcurrentHashMap<>(Map.of("paid", "receipt"));
     private final BlockingQueue<Sinks.One<String>> runs = new LinkedBlockingQueue<>();
@@ -48,8 +53,13 @@ final class ControlledWork
     }
 
     @Override
-    public Mono<Void> sendInvoices() {
-        return run().then();
+    public Flux<String> customersToInvoice() {
+        return Flux.fromIterable(List.copyOf(toInvoice));
+    }
+
+    @Override
+    public Mono<Void> invoiceIfDue(String customer) {
+        return run().doOnNext(done -> toInvoice.remove(customer)).then();
     }
 
     @Override

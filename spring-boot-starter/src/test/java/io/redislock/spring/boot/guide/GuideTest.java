@@ -12,6 +12,7 @@ import java.net.http.HttpResponse;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
@@ -141,6 +142,7 @@ class GuideTest {
     @ParameterizedTest
     @ValueSource(strings = {"invoices", "archive"})
     void cronJobRunsOnceForItsTick(String job) {
+        WORK.toInvoice.add("0");
         Runnable ended = first.triggerJob(job);
         Sinks.One<String> run = WORK.awaitNextRun();
         second.triggerJob(job);
@@ -148,7 +150,26 @@ class GuideTest {
         run.tryEmitValue("done");
 
         ended.run();
-        assertThat(template().keys("shop:" + job + ":tick:*").count().block(PATIENCE)).isOne();
+        assertThat(template().keys("shop:" + job + ":tick:*").count().block(PATIENCE)).isEqualTo(2);
+    }
+
+    @Test
+    void batchGoesOnAfterAFailureAndTheNextRunDoesTheRest() {
+        IntStream.range(0, 20).forEach(id -> WORK.toInvoice.add(Integer.toString(id)));
+        CompletableFuture<Void> batch = first.bean(Jobs.class).invoices().toFuture();
+        Await.until("eight customers are in work", () -> WORK.unexpectedRuns() == 8);
+        assertThat(template().keys("shop:customer:*").filter(key -> key.matches(".*:\\d+")).count().block(PATIENCE))
+                .isEqualTo(8);
+
+        fail(WORK.awaitNextRun());
+        IntStream.range(1, 20).forEach(other -> WORK.awaitNextRun().tryEmitValue("done"));
+        assertThat(batch).failsWithin(PATIENCE).withThrowableThat().withCauseInstanceOf(IOException.class);
+        assertThat(WORK.toInvoice).hasSize(1);
+
+        CompletableFuture<Void> next = second.bean(Jobs.class).invoices().toFuture();
+        WORK.awaitNextRun().tryEmitValue("done");
+        assertThat(next).succeedsWithin(PATIENCE);
+        assertThat(WORK.toInvoice).isEmpty();
     }
 
     @Test

@@ -8,6 +8,7 @@ import java.time.ZoneOffset;
 import org.springframework.scheduling.annotation.EnableScheduling;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.stereotype.Component;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 // snippet: guide-jobs
@@ -16,7 +17,8 @@ import reactor.core.publisher.Mono;
 class Jobs {
 
     interface Tasks {
-        Mono<Void> sendInvoices();
+        Flux<String> customersToInvoice();
+        Mono<Void> invoiceIfDue(String customer);
         Mono<Void> importPrices();
         Mono<Void> cleanUp();
         Mono<Void> sendOutboxBatch();
@@ -31,11 +33,13 @@ class Jobs {
         this.tasks = tasks;
     }
 
-    // Cron: every night at three.
+    // A batch: every night at three, eight customers at a time.
     @Scheduled(cron = "0 0 3 * * *", zone = "UTC")
     @Locked("'invoices'")
     public Mono<Void> invoices() {
-        return tasks.sendInvoices();
+        return tasks.customersToInvoice()
+                .flatMapDelayError(id -> locks.withLock("customer:" + id, lock -> tasks.invoiceIfDue(id)), 8, 1)
+                .then();
     }
 
     // Fixed rate: five minutes from one start to the next.

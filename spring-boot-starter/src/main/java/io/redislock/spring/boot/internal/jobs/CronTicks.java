@@ -1,11 +1,14 @@
 package io.redislock.spring.boot.internal.jobs;
 
 import io.redislock.LockOptions;
+import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.composed.WaitBudget;
+import io.redislock.reactor.internal.holding.DrainHold;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.PerSubjectThrottle;
 import io.redislock.reactor.internal.time.TimeSource;
+import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.internal.Findings;
 import io.redislock.spring.boot.internal.Mistake;
@@ -15,23 +18,25 @@ import java.time.Instant;
 import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Function;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.springframework.core.KotlinDetector;
-import org.springframework.core.ReactiveAdapter;
-import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.util.ClassUtils;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * Lets one instance run each tick of a cron job. The instances compete for a <i>claim</i>, a key that is named after
- * the tick and outlasts the next one, and the winner then takes the job's lock. A minimum hold on that lock could not
- * do this, because it knows only how long ago a run began, and not what it was for.
+ * Lets one instance run each tick of a cron job, and reports the outcome. The instances compete for a {@link Claim},
+ * and the winner then takes the job's lock. A minimum hold on that lock could not do this, because it knows only how
+ * long ago a run began, and not what it was for.
  *
- * <p>The clock names the tick, so a late trigger finds the claim, and nothing has to be remembered. The claim encloses
- * all advice, so that a retry repeats the run instead of losing the tick to its own claim.
+ * <p>The clock names the tick, so a late trigger finds the claim, and nothing has to be remembered. One key of the
+ * claim is also named after the cron's text, and one after the method, so a deployment may change either. These names
+ * are stored data.
  */
 public final class CronTicks {
 
@@ -45,38 +50,37 @@ public final class CronTicks {
     private static final int EARLY_PART_OF_PERIOD = 10;
 
     private final Method method;
+    private final String name;
+    private final boolean skipIfBusy;
     private final JobSchedule schedule;
+    private final JobEnvironment environment;
     private final PerSubjectThrottle missedWarnings =
             new PerSubjectThrottle(TimeSource.SYSTEM, Duration.ofMinutes(1), 1);
+    private final AtomicBoolean warnedOfRival = new AtomicBoolean();
 
     private volatile boolean calledByScheduler;
 
-    private CronTicks(Method method, JobSchedule schedule) {
-        this.method = method;
+    private CronTicks(Job job, JobSchedule schedule, JobEnvironment environment) {
+        this.method = job.method();
+        this.name = ClassUtils.getQualifiedMethodName(method);
+        this.skipIfBusy = job.locked().skipIfBusy();
         this.schedule = schedule;
+        this.environment = environment;
+        environment.addJob(name);
     }
 
-    /** Returns {@code null} if the job claims no ticks. */
-    public static @Nullable CronTicks of(Job job, JobSchedule schedule) {
-        return job.wantsTicks() && schedule.hasOnlyCrons() ? new CronTicks(job.method(), schedule) : null;
+    /** Reads the schedule anew. Returns {@code null} if the job claims no ticks. */
+    public static @Nullable CronTicks of(Job job, JobEnvironment environment) {
+        JobSchedule schedule = new JobSchedule(job.method(), environment::resolve, environment::clockOf);
+        return job.wantsTicks() && schedule.hasOnlyCrons() ? new CronTicks(job, schedule, environment) : null;
     }
 
     static String claimPrefix(List<String> keys, JobSchedule schedule) {
-        return keys.stream().sorted().collect(Collectors.joining(",")) + ":tick:" + schedule.fingerprint() + ":";
+        return claimPrefix(keys, schedule.fingerprint());
     }
 
-    /** Returns the same result unless the scheduler is the caller, which subscribes to it for each trigger. */
-    public Object around(Object result, Mono<Terms> terms) {
-        ReactiveAdapter adapter = ReactiveAdapterRegistry.getSharedInstance().getAdapter(result.getClass());
-        if (adapter == null || !SchedulerStack.isTriggering(method)) {
-            return result;
-        }
-        calledByScheduler = true;
-        Flux<Object> run = Flux.from(adapter.toPublisher(result));
-        // There is a tick already if two proxies of the bean lock the method.
-        Flux<Object> triggered = Flux.deferContextual(context -> context.hasKey(Tick.class) ? run
-                : terms.flatMapMany(present -> runIfClaimed(run, present, context)));
-        return adapter.fromPublisher(adapter.isMultiValue() ? triggered : triggered.singleOrEmpty());
+    private static String claimPrefix(List<String> keys, String job) {
+        return keys.stream().sorted().collect(Collectors.joining(",")) + ":tick:" + job + ":";
     }
 
     /** Call this once the scheduler has the bean. It calls a method that does not suspend at that moment. */
@@ -88,21 +92,58 @@ public final class CronTicks {
         }
     }
 
-    private Flux<Object> runIfClaimed(Flux<Object> run, Terms terms, ContextView context) {
-        Instant now = Instant.now();
+    /** Returns a publisher to which each subscription is a trigger. */
+    Flux<Object> trigger(Mono<Terms> terms, Function<Tick, Flux<Object>> job) {
+        calledByScheduler = true;
+        return Flux.deferContextual(context -> terms.flatMapMany(present -> runTick(present, job, context)));
+    }
+
+    private Flux<Object> runTick(Terms terms, Function<Tick, Flux<Object>> job, ContextView context) {
+        Instant now = schedule.now();
         Instant due = tickAt(schedule, now);
-        Instant next = Objects.requireNonNullElse(schedule.tickAfter(due), due);
-        Tick tick = new Tick(terms.locks, claimPrefix(terms.keys, schedule) + due,
-                now.plus(WaitBudget.totalWait(terms.options)), next);
-        return tick.runIfClaimed(run).onErrorResume(tick::wasMissedFor, failure -> {
-            SkipIfBusyErrorFilter.countRunAsFailed(failure, context);
-            if (missedWarnings.tryAcquire("")) {
-                LOG.warn("This instance has missed the tick {} of the job {}: {}. A tick waits until the next at most, "
-                        + "and is never run later. Further misses are logged once a minute", due,
-                        ClassUtils.getQualifiedMethodName(method), failure.getMessage());
+        DrainHold drain = new DrainHold();
+        Claim claim = new Claim(terms.locks,
+                List.of(claimPrefix(terms.keys, schedule) + due, claimPrefix(terms.keys, name) + due),
+                environment.applicationName() + "/" + name, Context.of(context).put(DrainHold.class, drain));
+        TickTimes times = new TickTimes(WaitBudget.totalWait(terms.options),
+                Duration.between(now, Objects.requireNonNullElse(schedule.tickAfter(due), due)),
+                () -> environment.isClosed() || drain.hasDrainBegun());
+        Tick tick = new Tick(claim, times, drain, skipIfBusy);
+        AtomicBoolean reported = new AtomicBoolean();
+        Runnable report = () -> {
+            if (!reported.getAndSet(true)) {
+                report(tick, due, claim.winner(), context);
             }
-            return Mono.empty();
-        });
+        };
+        return tick.run(job.apply(tick).contextWrite(caller -> CallContext.withoutEnclosingWork(caller, true)))
+                .doOnTerminate(report).doOnCancel(report);
+    }
+
+    private void report(Tick tick, Instant due, @Nullable String winner, ContextView context) {
+        TickOutcome outcome = tick.outcome();
+        if (outcome == TickOutcome.MISSED) {
+            reportMiss(due, tick.obstacle(), context);
+        }
+        String application = environment.applicationName() + "/";
+        if (winner != null && !winner.equals(application + name) && !warnedOfRival.getAndSet(true)) {
+            LOG.warn("The job {} has left its tick {} to {}, which has the same key. That is expected while a "
+                    + "deployment renames the job or its application. Otherwise the two take each other's ticks: give "
+                    + "each service its own redislock.key-prefix", application + name, due, WireText.line(winner));
+        }
+        // A job that was renamed counts the tick under the name of its run, or it would seem to have had no success.
+        boolean renamed = winner != null && application.length() > 1 && winner.startsWith(application);
+        environment.count(renamed && winner != null ? winner.substring(application.length()) : name, outcome);
+    }
+
+    private void reportMiss(Instant due, @Nullable Throwable obstacle, ContextView context) {
+        if (obstacle != null) {
+            SkipIfBusyErrorFilter.countRunAsFailed(obstacle, context);
+        }
+        if (missedWarnings.tryAcquire("")) {
+            LOG.warn("This instance has missed the tick {} of the job {}: {}. A tick waits until the next at most, "
+                    + "and is never run later. Further misses are logged once a minute", due, name, obstacle == null
+                            ? "no instance has begun it in time, or advice has declined it" : obstacle.getMessage());
+        }
     }
 
     /** Returns the tick that a trigger at this time is for. */

@@ -3,6 +3,7 @@ package io.redislock.spring.boot.internal.jobs;
 import static org.springframework.core.annotation.AnnotatedElementUtils.getMergedRepeatableAnnotations;
 
 import java.lang.reflect.Method;
+import java.time.Clock;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.OffsetDateTime;
@@ -13,6 +14,8 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -44,10 +47,16 @@ public final class JobSchedule {
     /** Whether a cron is a SpEL expression that chooses between a schedule and none. */
     private boolean maySwitchCronOn;
 
+    /** For the checks at startup, when there is no scheduler to ask yet. */
     public JobSchedule(Method method, UnaryOperator<String> placeholders) {
+        this(method, placeholders, qualifier -> Clock.systemDefaultZone());
+    }
+
+    /** @param clocks finds the clock of the scheduler with a qualifier, and is not asked until a tick is computed */
+    JobSchedule(Method method, UnaryOperator<String> placeholders, Function<String, Clock> clocks) {
         for (Scheduled trigger : getMergedRepeatableAnnotations(method, Scheduled.class, Schedules.class)) {
             try {
-                add(trigger, placeholders);
+                add(trigger, placeholders, () -> clocks.apply(trigger.scheduler()));
             } catch (IllegalArgumentException expressionOrMistake) {
                 unreadable = true;
             }
@@ -58,7 +67,7 @@ public final class JobSchedule {
         return MergedAnnotations.from(method, SearchStrategy.TYPE_HIERARCHY).isPresent(Scheduled.class);
     }
 
-    private void add(Scheduled trigger, UnaryOperator<String> placeholders) {
+    private void add(Scheduled trigger, UnaryOperator<String> placeholders, Supplier<Clock> clock) {
         String cron = placeholders.apply(trigger.cron());
         boolean mayBeDisabled = cron.contains("'-'") || cron.contains("CRON_DISABLED");
         computesCron |= cron.contains("#{") && !mayBeDisabled;
@@ -72,15 +81,15 @@ public final class JobSchedule {
             }
         } else if (!cron.equals(Scheduled.CRON_DISABLED)) {
             String zone = placeholders.apply(trigger.zone());
-            crons.add(new Cron(CronExpression.parse(cron), zoneOf(zone)));
+            crons.add(new Cron(CronExpression.parse(cron), zoneOf(zone), clock));
             cronsAsWritten.add((cron + " " + zone).strip().replaceAll(" +", " "));
         }
     }
 
-    private ZoneId zoneOf(String name) {
+    private @Nullable ZoneId zoneOf(String name) {
         boolean expression = name.contains("#{");
         unreadable |= expression;
-        return name.isEmpty() || expression ? ZoneId.systemDefault() : StringUtils.parseTimeZoneString(name).toZoneId();
+        return name.isBlank() || expression ? null : StringUtils.parseTimeZoneString(name).toZoneId();
     }
 
     public boolean hasCron() {
@@ -104,8 +113,13 @@ public final class JobSchedule {
         return Integer.toHexString(cronsAsWritten.stream().sorted().toList().hashCode());
     }
 
+    /** The time for the scheduler of the first cron. */
+    Instant now() {
+        return crons.get(0).clock.get().instant();
+    }
+
     @Nullable Instant tickAfter(Instant time) {
-        return crons.stream().map(cron -> cron.expression.next(time.atZone(cron.zone))).filter(Objects::nonNull)
+        return crons.stream().map(cron -> cron.expression.next(time.atZone(cron.zone()))).filter(Objects::nonNull)
                 .map(ZonedDateTime::toInstant).min(Comparator.naturalOrder()).orElse(null);
     }
 
@@ -157,7 +171,11 @@ public final class JobSchedule {
                 later.crons.stream().flatMap(to -> from.shortestGapTo(to, limit, headStartNanos).stream()));
     }
 
-    private record Cron(CronExpression expression, ZoneId zone) {
+    private record Cron(CronExpression expression, @Nullable ZoneId ownZone, Supplier<Clock> clock) {
+
+        ZoneId zone() {
+            return ownZone == null ? clock.get().getZone() : ownZone;
+        }
 
         /** Leaps over runs that are too early to matter, or those of a frequent cron would use up the sample. */
         Optional<Duration> shortestGapTo(Cron other, Duration limit, int headStartNanos) {
@@ -178,7 +196,7 @@ public final class JobSchedule {
 
         /** The offset is fixed, so that daylight saving time causes no finding. */
         private @Nullable Instant next(Instant after) {
-            OffsetDateTime run = expression.next(after.atOffset(zone.getRules().getOffset(SAMPLE_START)));
+            OffsetDateTime run = expression.next(after.atOffset(zone().getRules().getOffset(SAMPLE_START)));
             return run == null ? null : run.toInstant();
         }
     }

@@ -3,117 +3,234 @@ package io.redislock.spring.boot.internal.jobs;
 import static io.redislock.RedisLockException.busy;
 import static io.redislock.RedisLockException.unavailable;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.LockLostException;
 import io.redislock.LockOptions;
-import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.holding.DrainHold;
-import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.spring.boot.internal.jobs.Claim.Status;
 import java.time.Duration;
-import java.time.Instant;
-import java.util.Collections;
-import java.util.List;
-import java.util.UUID;
-import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.ThreadLocalRandom;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BiConsumer;
+import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
+import org.reactivestreams.Publisher;
+import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
-import reactor.util.context.ContextView;
-import reactor.util.retry.Retry;
+import reactor.core.publisher.Sinks;
 
 /**
- * One trigger of a job with {@link CronTicks}, from its claim until its work begins. The other instances rely on the
- * winner, so it retries during an outage, and a shutdown waits for it. The claim is a {@code take}, which holds no
- * lease and so shows in no meter.
+ * One trigger of a cron job on one instance. It repeats a step until the tick has an outcome.
+ *
+ * <pre>
+ *   WATCHING &lt;--- another has the claim --- CONTENDING --- claim taken ---&gt; CLAIMED --- lock, final claim ---&gt; BEGUN
+ *            --- the claim is free again --&gt;            &lt;------ yield ------    |
+ *                                                                               '--- advice declines ---&gt; DECLINED
+ * </pre>
+ *
+ * <p>Only a winner runs the job's advice. It <i>yields</i>, which cancels that advice and frees the claim, when it
+ * loses the claim or Redis, and when its instance begins to stop. A stopping instance gives the others a head start,
+ * and then competes again, because it may be the only one. So a drain waits for a tick that is contending or claimed.
  */
 public final class Tick {
 
-    /** How long a claim outlasts the next tick, for an instance whose clock is behind. */
-    private static final Duration CLOCK_DIFFERENCE = Duration.ofMinutes(1);
-    private static final Duration RETRY_DELAY = Duration.ofMillis(100);
+    private enum State { CONTENDING, WATCHING, CLAIMED, DECLINED, BEGUN }
 
-    private final ReactiveRedisLocks locks;
-    private final String claim;
-    private final Instant endOfWait;
-    private final Instant nextTick;
-    private final String owner = UUID.randomUUID().toString();
-    private final AtomicInteger attempts = new AtomicInteger();
-    private final DrainHold drain = new DrainHold();
-    private volatile boolean begun;
+    private static final Duration RENEWAL_INTERVAL = Duration.ofMillis(500);
+    /** The pauses between steps double, and have jitter, which settles a split vote on Redlock. */
+    private static final long FIRST_PAUSE_MILLIS = 16;
+    private static final long LONGEST_PAUSE_MILLIS = 256;
 
-    Tick(ReactiveRedisLocks locks, String claim, Instant endOfWait, Instant nextTick) {
-        this.locks = locks;
+    private final Claim claim;
+    private final TickTimes times;
+    private final DrainHold drain;
+    private final boolean skipIfBusy;
+    @GuardedBy("this")
+    private State state = State.CONTENDING;
+    @GuardedBy("this")
+    private long pauseMillis = FIRST_PAUSE_MILLIS;
+    private volatile Sinks.Empty<Void> yielded = Sinks.empty();
+    /** Why the work has not begun. It is recorded at the lock, because advice may hide or wrap an error. */
+    private volatile @Nullable Throwable obstacle;
+    /** How the last run of the work has ended. Advice may repeat the work. */
+    private volatile @Nullable TickOutcome result;
+    private volatile @Nullable TickOutcome outcome;
+
+    /** @param drain must be in the context of the claim's calls */
+    Tick(Claim claim, TickTimes times, DrainHold drain, boolean skipIfBusy) {
         this.claim = claim;
-        this.endOfWait = Collections.min(List.of(endOfWait, nextTick));
-        this.nextTick = nextTick;
+        this.times = times;
+        this.drain = drain;
+        this.skipIfBusy = skipIfBusy;
     }
 
-    /** Returns {@code null} for any call but a tick's own. A retry, or a job that it calls, finds it begun. */
-    public static @Nullable Tick awaitingLock(ContextView context) {
-        Tick tick = context.getOrDefault(Tick.class, null);
-        return tick == null || tick.begun ? null : tick;
+    /** @param job the method with all its advice, in which the lock must call {@link #throughLock} */
+    Flux<Object> run(Flux<Object> job) {
+        return Mono.defer(() -> mayClaim() ? claim.take() : claim.look())
+                .doOnError(failure -> obstacle = failure).onErrorReturn(unavailable(), Status.UNKNOWN)
+                .flatMapMany(status -> onStatus(status) ? asWinner(job) : Flux.empty())
+                .concatWith(Mono.defer(() -> outcome == null ? Mono.delay(nextPause()).then() : Mono.empty()))
+                .repeat(() -> outcome == null)
+                .doOnError(failure -> outcome = result == TickOutcome.CUT_OFF ? result : TickOutcome.FAILED)
+                .doFinally(signal -> claim.release().doFinally(released -> drain.dispose()).subscribe());
     }
 
-    public LockOptions limit(LockOptions options) {
-        return options.waitAtMost(timeUntil(endOfWait));
-    }
-
-    /** A slow Redis or a pause of the process can delay the lock beyond its wait. */
-    public <W> Function<RedisLock, W> beginningWith(Function<RedisLock, W> work) {
-        return lock -> {
-            if (timeUntil(nextTick).isZero()) {
-                throw new Overtaken();
-            }
-            begun = true;
-            drain.dispose();
-            return work.apply(lock);
+    /** Call this when {@link #run} has ended. Only a cancel leaves the outcome open until then. */
+    synchronized TickOutcome outcome() {
+        return outcome != null ? outcome : switch (state) {
+            case BEGUN -> TickOutcome.CUT_OFF;
+            case WATCHING, DECLINED -> TickOutcome.ELSEWHERE;
+            case CONTENDING, CLAIMED -> TickOutcome.MISSED;
         };
     }
 
-    Flux<Object> runIfClaimed(Flux<Object> run) {
-        Retry duringOutage = Retry.from(failures -> failures.concatMap(signal ->
-                mayRetryAfter(signal.failure()) ? Mono.delay(RETRY_DELAY) : Mono.error(signal.failure())));
-        return Mono.defer(this::tryClaim).retryWhen(duringOutage)
-                .onErrorComplete(failure -> drain.cameTooLate()) // the other instances run the tick
-                .contextWrite(context -> context.put(DrainHold.class, drain))
-                .filter(Boolean::booleanValue)
-                .flatMapMany(claimed -> run.retryWhen(duringOutage).contextWrite(context ->
-                        CallContext.withoutEnclosingWork(context, true).put(Tick.class, this)))
-                .doFinally(end -> drain.dispose());
+    @Nullable Throwable obstacle() {
+        return obstacle;
     }
 
-    private boolean mayRetryAfter(Throwable failure) {
-        return !begun && unavailable().test(failure) && timeUntil(endOfWait).compareTo(RETRY_DELAY) > 0
-                && !drain.cameTooLate() && !drain.areLocksClosed();
+    private synchronized boolean mayClaim() {
+        times.noticeStop();
+        return state == State.CONTENDING && times.mayClaim();
     }
 
-    boolean wasMissedFor(Throwable failure) {
-        return !begun && (failure instanceof Overtaken || busy().or(unavailable()).test(failure));
+    /** Returns whether this instance has won. */
+    private boolean onStatus(Status status) {
+        State next = decide(status);
+        drain.setNeeded(next == State.CONTENDING || next == State.CLAIMED);
+        return next == State.CLAIMED;
+    }
+
+    private synchronized State decide(Status status) {
+        boolean othersAreOnIt = status == Status.PROVISIONAL || state != State.CONTENDING || drain.cameTooLate();
+        if (state == State.BEGUN) {
+            outcome = result; // advice has detached the work from its own result
+        } else if (status == Status.OURS) {
+            state = State.CLAIMED;
+            obstacle = null;
+            yielded = Sinks.empty();
+        } else if (status == Status.FINAL || othersAreOnIt && times.isStopping()) {
+            outcome = TickOutcome.ELSEWHERE;
+        } else if (times.isTooLate(status)) {
+            outcome = TickOutcome.MISSED;
+        } else if (state != State.DECLINED && status != Status.UNKNOWN) {
+            state = status == Status.PROVISIONAL ? State.WATCHING : State.CONTENDING;
+        }
+        return state;
+    }
+
+    private synchronized Duration nextPause() {
+        pauseMillis = Math.min(LONGEST_PAUSE_MILLIS, 2 * pauseMillis);
+        return Duration.ofMillis(ThreadLocalRandom.current().nextLong(pauseMillis / 8, pauseMillis));
+    }
+
+    private Flux<Object> asWinner(Flux<Object> job) {
+        Mono<Boolean> renewal = Mono.delay(RENEWAL_INTERVAL)
+                .flatMap(due -> mustYield() ? Mono.just(false) : claim.renew().onErrorReturn(true));
+        return Flux.using(() -> renewal.repeat(() -> isIn(State.CLAIMED)).all(Boolean::booleanValue)
+                                .filter(held -> !held).subscribe(lost -> yieldClaim()),
+                        renewing -> job.takeUntilOther(yielded.asMono()), Disposable::dispose)
+                .onErrorComplete(failure -> !isIn(State.BEGUN) && isAboutTheLock(obstacle))
+                .concatWith(Mono.defer(this::afterAdvice));
+    }
+
+    private synchronized Mono<Void> afterAdvice() {
+        Throwable failure = obstacle;
+        if (state == State.BEGUN) {
+            outcome = result;
+        } else if (state == State.CLAIMED && failure != null && busy().test(failure)) {
+            // The other instances would find the key busy too.
+            state = State.CONTENDING;
+            return claim.makeFinal(times.lifeOfFinalClaim(), () -> true).filter(Boolean::booleanValue)
+                    .doOnNext(kept -> outcome = skipIfBusy ? TickOutcome.SKIPPED : TickOutcome.MISSED)
+                    .onErrorComplete().then();
+        } else if (state == State.CLAIMED) {
+            state = isAboutTheLock(failure) ? State.CONTENDING : State.DECLINED;
+        }
+        return claim.release();
     }
 
     /**
-     * An attempt that has failed may have set the claim. The locks release that if its reply still comes, so it cannot
-     * be relied on: it is released here too, and each attempt has a value of its own.
+     * Takes the job's lock, and runs the work if the claim can then be made final. If advice repeats work that has
+     * begun, that is an ordinary locked call.
+     *
+     * @param locking takes the lock with the given options, around the given work
      */
-    private Mono<Boolean> tryClaim() {
-        int attempt = attempts.incrementAndGet();
-        return locks.take(claim, owner + ":" + attempt, timeUntil(nextTick).plus(CLOCK_DIFFERENCE))
-                .contextWrite(context -> CallContext.withoutEnclosingWork(context, attempt > 1))
-                .flatMap(taken -> taken || attempt == 1 ? Mono.just(taken) : locks.query(claim).defaultIfEmpty(owner)
-                        .flatMap(value -> value.startsWith(owner)
-                                ? locks.release(claim, value).then(Mono.defer(this::tryClaim)) : Mono.just(false)));
+    public Flux<Object> throughLock(LockOptions options, Function<RedisLock, ? extends Publisher<?>> work,
+            BiFunction<LockOptions, Function<RedisLock, Publisher<?>>, Publisher<Object>> locking) {
+        boolean repeated = isIn(State.BEGUN);
+        AtomicReference<RedisLock> held = new AtomicReference<>();
+        AtomicBoolean ended = new AtomicBoolean(); // a cancel may follow the end
+        BiConsumer<TickOutcome, @Nullable Throwable> end = (how, failure) -> {
+            if (!ended.getAndSet(true)) {
+                onLockCallEnded(how, failure);
+            }
+        };
+        return Flux.from(locking.apply(repeated ? options : options.waitAtMost(times.waitLeft()), lock -> {
+            held.set(lock);
+            return repeated ? work.apply(lock)
+                    : begin(lock).flatMapMany(begun -> new PostponedWork(() -> work.apply(lock)));
+        })).doOnComplete(() -> end.accept(TickOutcome.RAN, null))
+                .doOnCancel(() -> end.accept(TickOutcome.CUT_OFF, null))
+                .doOnError(failure -> end.accept(held.get() != null && held.get().loss().isPresent()
+                        ? TickOutcome.CUT_OFF : TickOutcome.FAILED, failure));
     }
 
-    private static Duration timeUntil(Instant time) {
-        return Collections.max(List.of(Duration.between(Instant.now(), time), Duration.ZERO));
+    /** Completes empty if the work must not begin. */
+    private Mono<Boolean> begin(RedisLock lock) {
+        return (mustYield() ? Mono.just(false) : claim.makeFinal(times.lifeOfFinalClaim(), () -> tryBegin(lock)))
+                .doOnError(failure -> obstacle = failure).onErrorReturn(false)
+                .doOnNext(begun -> {
+                    if (begun) {
+                        drain.dispose();
+                    } else {
+                        yieldClaim();
+                    }
+                }).filter(Boolean::booleanValue);
     }
 
-    private static final class Overtaken extends RuntimeException {
-
-        private static final long serialVersionUID = 1L;
-
-        Overtaken() {
-            super("the lock was granted only after the next tick");
+    /** The process may have paused since it got the lock. Advice that seemed to decline may only have detached. */
+    private synchronized boolean tryBegin(RedisLock lock) {
+        if ((state == State.CLAIMED || state == State.DECLINED) && outcome == null && lock.isAcquired()
+                && !times.isNextTickDue()) {
+            state = State.BEGUN;
+            return true;
         }
+        return false;
+    }
+
+    private synchronized void onLockCallEnded(TickOutcome how, @Nullable Throwable failure) {
+        if (state == State.BEGUN) {
+            result = how;
+        } else if (failure != null) {
+            obstacle = failure;
+        }
+    }
+
+    private synchronized boolean mustYield() {
+        return times.noticeStop() || times.isNextTickDue();
+    }
+
+    private void yieldClaim() {
+        Sinks.Empty<Void> signal;
+        synchronized (this) {
+            if (state != State.CLAIMED) {
+                return;
+            }
+            state = State.CONTENDING;
+            signal = yielded;
+        }
+        signal.tryEmitEmpty();
+    }
+
+    private synchronized boolean isIn(State expected) {
+        return state == expected;
+    }
+
+    private static boolean isAboutTheLock(@Nullable Throwable failure) {
+        return failure instanceof LockLostException || failure != null && busy().or(unavailable()).test(failure);
     }
 }

@@ -6,6 +6,7 @@ import io.redislock.spring.boot.internal.Mistake;
 import io.redislock.spring.boot.internal.advice.ContextAndCancellationBridge;
 import io.redislock.spring.boot.internal.advice.ProxyIntrospection;
 import io.redislock.spring.boot.internal.advice.RepeatableInvocation;
+import io.redislock.spring.boot.internal.jobs.SchedulerCall;
 import io.redislock.spring.boot.internal.transaction.LockHoldingTransactionInterceptor;
 import io.redislock.spring.boot.internal.transaction.TransactionAdvisors;
 import java.io.Serializable;
@@ -128,8 +129,9 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
 
         @Override
         public @Nullable Object invoke(MethodInvocation call) throws Throwable {
-            return locked.onlyForClaimedTicks(
-                    new RepeatableInvocation((ProxyMethodInvocation) call, type, chain).proceed());
+            RepeatableInvocation invocation = new RepeatableInvocation((ProxyMethodInvocation) call, type, chain);
+            SchedulerCall scheduled = locked.recognizeScheduler(invocation);
+            return locked.resultFor(scheduled, invocation.proceed());
         }
     }
 
@@ -150,8 +152,9 @@ public record LockedAdviceChainFactory(AdvisorChainFactory delegate) implements 
             LockedMethod method = methods.of(call.getMethod(), type).orElseThrow(methods.refusals()::failure);
             List<Object> advice = proxy.getInterceptorsAndDynamicInterceptionAdvice(call.getMethod(), type);
             checkLockIsOutermost(advice, method.findings());
-            return method.onlyForClaimedTicks(method.invoke(new RepeatableInvocation(call, type,
-                    insertBridges(advice.subList(indexOfLockPlaceholder(advice) + 1, advice.size())))));
+            RepeatableInvocation rest = new RepeatableInvocation(call, type,
+                    insertBridges(advice.subList(indexOfLockPlaceholder(advice) + 1, advice.size())));
+            return method.resultFor(method.recognizeScheduler(rest), method.invoke(rest));
         }
     }
 }

@@ -7,6 +7,7 @@ import io.redislock.spring.boot.internal.LocksNotStartedException;
 import io.redislock.spring.boot.internal.Mistake;
 import io.redislock.spring.boot.internal.Refusals;
 import io.redislock.spring.boot.internal.jobs.Job;
+import io.redislock.spring.boot.internal.jobs.JobEnvironment;
 import io.redislock.spring.boot.internal.jobs.JobSchedule;
 import java.lang.reflect.Method;
 import java.util.List;
@@ -19,7 +20,8 @@ import org.springframework.core.ReactiveAdapter;
 import org.springframework.core.env.Environment;
 
 /** Checks an annotation and the signature of its method, and makes a {@link LockedMethod} of them. */
-record LockedMethodParser(LazyLocksBeanLookup locks, Environment environment, Refusals refusals) {
+record LockedMethodParser(LazyLocksBeanLookup locks, Environment environment, JobEnvironment jobs,
+        Refusals refusals) {
 
     /** Returns nothing if the annotation is invalid, which has then been added to the refusals. */
     Optional<LockedMethod> parse(LockedAnnotationDeclaration declaration) {
@@ -43,7 +45,7 @@ record LockedMethodParser(LazyLocksBeanLookup locks, Environment environment, Re
         List<LockedKey> keys = (locked.keys().length > 0 ? Stream.of(locked.keys()) : Stream.of(locked.value()))
                 .map(text -> new LockedKey(declaration, text, locked.keys().length > 0, findings)).toList();
         boolean hasProperties = !Boolean.getBoolean(AbstractAotProcessor.AOT_PROCESSING); // they may be set later
-        LockedOptions options = new LockedOptions(locked, environment::resolveRequiredPlaceholders,
+        LockedOptions options = new LockedOptions(locked, jobs::resolve,
                 hasProperties && finishesByProperty(adapter), LockedReturnTypeChecks.dropsPooledBuffers(method),
                 findings);
         Job job = !hasProperties ? null : new Job(method, locked, new JobSchedule(method, options.placeholders()),
@@ -55,7 +57,7 @@ record LockedMethodParser(LazyLocksBeanLookup locks, Environment environment, Re
             }
             job.checkOtherInstancesSkip();
         }
-        return new LockedMethod(method, adapter, locks, keys, options, job,
+        return new LockedMethod(method, adapter, locks, keys, options, job, jobs,
                 ResponseBodyGuard.of(method, findings, environment));
     }
 

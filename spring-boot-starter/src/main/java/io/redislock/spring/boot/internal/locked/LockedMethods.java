@@ -4,6 +4,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.internal.Refusals;
 import io.redislock.spring.boot.internal.jobs.Job;
+import io.redislock.spring.boot.internal.jobs.JobEnvironment;
 import io.redislock.spring.boot.internal.jobs.JobSchedule;
 import io.redislock.spring.boot.internal.jobs.SharedJobKeys;
 import io.redislock.spring.boot.internal.jobs.SkippedRetryCheck;
@@ -18,13 +19,17 @@ import java.util.stream.Stream;
 import org.springframework.aop.support.StaticMethodMatcherPointcutAdvisor;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.SmartInitializingSingleton;
+import org.springframework.context.ApplicationContext;
+import org.springframework.context.ApplicationContextAware;
+import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.core.KotlinDetector;
 import org.springframework.core.Ordered;
 import org.springframework.core.ReactiveAdapterRegistry;
 import org.springframework.core.env.Environment;
 
 /** Finds the methods with {@link Locked} when their bean is created, and puts the locks around them. */
-public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor implements SmartInitializingSingleton {
+public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor
+        implements SmartInitializingSingleton, ApplicationContextAware {
 
     public static final String BEAN_NAME = "lockedMethods";
 
@@ -45,10 +50,16 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor impl
             Refusals refusals) {
         this.on = on;
         this.locksProvider = locks;
-        this.parser = new LockedMethodParser(new LazyLocksBeanLookup(locks::getObject), environment, refusals);
+        this.parser = new LockedMethodParser(new LazyLocksBeanLookup(locks::getObject), environment,
+                new JobEnvironment(environment), refusals);
         setClassFilter(type -> !in(type).isEmpty());
         setAdvice(new LockedAdviceChainFactory.LockPlaceholderInterceptor(this));
         setOrder(Ordered.LOWEST_PRECEDENCE - 1); // around transactions, which by default come last
+    }
+
+    @Override
+    public void setApplicationContext(ApplicationContext context) {
+        parser.jobs().attachTo((ConfigurableApplicationContext) context);
     }
 
     @Override

@@ -1,0 +1,105 @@
+package io.redislock.spring.boot.internal.jobs;
+
+import io.redislock.reactor.internal.thread.AsyncLogger;
+import io.redislock.spring.boot.Locked;
+import java.time.Duration;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+import org.reactivestreams.Subscription;
+import reactor.core.CoreSubscriber;
+import reactor.core.Scannable;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.FluxOperator;
+import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
+
+/**
+ * Lets the drain cover a job in any scope. Spring cancels a singleton's runs after it has stopped all beans, but those
+ * of other beans as soon as the context begins to close. This operator delays such a cancel until the same moment.
+ */
+final class CancelAfterDrain extends FluxOperator<Object, Object> {
+
+    private static final AsyncLogger LOG = AsyncLogger.of(Locked.class);
+    private static final Duration CHECK_INTERVAL = Duration.ofMillis(50);
+
+    private final JobEnvironment environment;
+
+    CancelAfterDrain(Flux<Object> run, JobEnvironment environment) {
+        super(run);
+        this.environment = environment;
+    }
+
+    @Override
+    public void subscribe(CoreSubscriber<? super Object> scheduler) {
+        source.subscribe(new Run(scheduler));
+    }
+
+    private final class Run implements CoreSubscriber<Object>, Subscription, Scannable {
+
+        private final CoreSubscriber<? super Object> scheduler;
+        private volatile @Nullable Subscription upstream;
+        private volatile boolean cancelled;
+
+        Run(CoreSubscriber<? super Object> scheduler) {
+            this.scheduler = scheduler;
+        }
+
+        @Override
+        public void onSubscribe(Subscription subscription) {
+            upstream = subscription;
+            scheduler.onSubscribe(this);
+        }
+
+        @Override
+        public void request(long n) {
+            Objects.requireNonNull(upstream).request(n);
+        }
+
+        @Override
+        public void cancel() {
+            Subscription run = Objects.requireNonNull(upstream);
+            cancelled = true;
+            if (environment.isStoppingBeans()) {
+                Mono.delay(CHECK_INTERVAL).repeat(environment::isStoppingBeans)
+                        .subscribe(null, rejected -> run.cancel(), run::cancel);
+                run.request(Long.MAX_VALUE);
+            } else {
+                run.cancel();
+            }
+        }
+
+        @Override
+        public void onNext(Object value) {
+            if (!cancelled) {
+                scheduler.onNext(value);
+            }
+        }
+
+        @Override
+        public void onError(Throwable failure) {
+            if (cancelled) {
+                LOG.warn("A scheduled job has failed after Spring had cancelled it", failure);
+            } else {
+                scheduler.onError(failure);
+            }
+        }
+
+        @Override
+        public void onComplete() {
+            if (!cancelled) {
+                scheduler.onComplete();
+            }
+        }
+
+        @Override
+        public Context currentContext() {
+            return scheduler.currentContext();
+        }
+
+        @Override
+        @SuppressWarnings("rawtypes")
+        public @Nullable Object scanUnsafe(Attr key) {
+            return key == Attr.ACTUAL ? scheduler : key == Attr.PARENT ? upstream : null;
+        }
+    }
+}

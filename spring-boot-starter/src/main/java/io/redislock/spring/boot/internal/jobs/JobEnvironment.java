@@ -1,0 +1,146 @@
+package io.redislock.spring.boot.internal.jobs;
+
+import java.time.Clock;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicReference;
+import org.jspecify.annotations.Nullable;
+import org.springframework.beans.factory.support.DefaultSingletonBeanRegistry;
+import org.springframework.context.ApplicationListener;
+import org.springframework.context.ConfigurableApplicationContext;
+import org.springframework.context.event.ContextRefreshedEvent;
+import org.springframework.core.Ordered;
+import org.springframework.core.env.Environment;
+import org.springframework.scheduling.SchedulingAwareRunnable;
+import org.springframework.scheduling.TaskScheduler;
+import org.springframework.scheduling.annotation.ScheduledAnnotationBeanPostProcessor;
+import org.springframework.scheduling.annotation.SchedulingConfigurer;
+import org.springframework.scheduling.config.ScheduledTaskRegistrar;
+import org.springframework.util.ClassUtils;
+
+/**
+ * What jobs need from their application. Placeholders and clocks come from where Spring's scheduler takes them.
+ *
+ * <p>Only a {@link SchedulingConfigurer} learns which scheduler Spring uses. But a bean of that type would change the
+ * application's conditions and injections, so ours exists only for the moment in which Spring asks for it.
+ */
+public final class JobEnvironment implements ApplicationListener<ContextRefreshedEvent>, Ordered {
+
+    private static final String CONFIGURER = "redisLockSchedulerLookup";
+    private static final boolean MICROMETER_PRESENT = ClassUtils.isPresent(
+            "io.micrometer.core.instrument.MeterRegistry", JobEnvironment.class.getClassLoader());
+
+    private final Environment environment;
+    private final Map<String, Clock> clocksByQualifier = new ConcurrentHashMap<>();
+    private final Set<String> jobs = ConcurrentHashMap.newKeySet();
+    private volatile @Nullable ConfigurableApplicationContext context;
+    private volatile @Nullable ScheduledTaskRegistrar registrar;
+    private volatile @Nullable TickCounters counters;
+
+    public JobEnvironment(Environment environment) {
+        this.environment = environment;
+    }
+
+    public void attachTo(ConfigurableApplicationContext application) {
+        context = application;
+        application.addApplicationListener(this);
+    }
+
+    /** Spring starts scheduling on the same event, in the last place. */
+    @Override
+    public int getOrder() {
+        return LOWEST_PRECEDENCE - 1;
+    }
+
+    @Override
+    public void onApplicationEvent(ContextRefreshedEvent event) {
+        ConfigurableApplicationContext own = context;
+        if (own != null && event.getApplicationContext() == own
+                && own.getBeanNamesForType(ScheduledAnnotationBeanPostProcessor.class, false, false).length > 0
+                && own.getBeanFactory() instanceof DefaultSingletonBeanRegistry beans) {
+            beans.registerSingleton(CONFIGURER, (SchedulingConfigurer) tasks -> {
+                registrar = tasks;
+                beans.destroySingleton(CONFIGURER);
+            });
+            counters = MICROMETER_PRESENT ? TickCounters.find(own) : null;
+            jobs.forEach(this::addJob);
+        }
+    }
+
+    /** Spring's own resolver may leave an unknown placeholder as it is, which the environment then refuses. */
+    public String resolve(String text) {
+        ConfigurableApplicationContext own = context;
+        return environment.resolveRequiredPlaceholders(own == null ? text
+                : Objects.requireNonNullElse(own.getBeanFactory().resolveEmbeddedValue(text), ""));
+    }
+
+    /** Call this only for a trigger. Before that, a configurer may still replace the scheduler. */
+    Clock clockOf(String schedulerQualifier) {
+        Clock clock = clocksByQualifier.get(schedulerQualifier);
+        if (clock == null) {
+            clock = askScheduler(schedulerQualifier);
+            clocksByQualifier.put(schedulerQualifier, clock);
+        }
+        return clock;
+    }
+
+    /** Uses a trigger that never fires, because Spring's router of schedulers does not pass on {@code getClock}. */
+    private Clock askScheduler(String qualifier) {
+        AtomicReference<Clock> shown = new AtomicReference<>();
+        ScheduledTaskRegistrar tasks = registrar;
+        TaskScheduler scheduler = tasks == null ? null : tasks.getScheduler();
+        if (scheduler != null) {
+            scheduler.schedule(new NoTask(qualifier), trigger -> {
+                shown.set(trigger.getClock());
+                return null;
+            });
+        }
+        return Objects.requireNonNullElseGet(shown.get(), Clock::systemDefaultZone);
+    }
+
+    /** Returns an empty string if the application has no name. */
+    String applicationName() {
+        return environment.getProperty("spring.application.name", "");
+    }
+
+    boolean isClosed() {
+        ConfigurableApplicationContext own = context;
+        return own != null && own.isClosed();
+    }
+
+    /** Whether the context is closing, and has not yet stopped all its beans. The drain happens in this time. */
+    boolean isStoppingBeans() {
+        ConfigurableApplicationContext own = context;
+        return own != null && own.isClosed() && own.isRunning();
+    }
+
+    void addJob(String job) {
+        jobs.add(job);
+        TickCounters present = counters;
+        if (present != null) {
+            present.startAtZero(job);
+        }
+    }
+
+    void count(String job, TickOutcome outcome) {
+        TickCounters present = counters;
+        if (present != null) {
+            present.count(job, outcome);
+        }
+    }
+
+    private record NoTask(String qualifier) implements SchedulingAwareRunnable {
+
+        @Override
+        public String getQualifier() {
+            return qualifier;
+        }
+
+        @Override
+        public void run() {
+            // Its trigger never fires.
+        }
+    }
+}

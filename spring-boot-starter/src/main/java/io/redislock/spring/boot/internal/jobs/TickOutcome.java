@@ -1,0 +1,14 @@
+package io.redislock.spring.boot.internal.jobs;
+
+/** What has become of a tick, as far as one instance knows. The names are the values of a tag. */
+enum TickOutcome {
+    RAN,
+    FAILED,
+    /** The work has begun, and was then cancelled, as by a shutdown or the loss of its lock. */
+    CUT_OFF,
+    MISSED,
+    /** The job has {@code skipIfBusy}, and its key was busy. */
+    SKIPPED,
+    /** The tick was left to another instance. */
+    ELSEWHERE
+}

@@ -1,0 +1,84 @@
+package io.redislock.spring.boot.internal.jobs;
+
+import io.redislock.spring.boot.internal.jobs.Claim.Status;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Collections;
+import java.util.List;
+import java.util.function.BooleanSupplier;
+import org.jspecify.annotations.Nullable;
+
+/** The deadlines of one {@link Tick}. They count on the system's clock, because the scheduler's may stand still. */
+final class TickTimes {
+
+    /** How long a final claim outlasts the next tick, for an instance whose clock is behind. */
+    private static final Duration CLOCK_DIFFERENCE = Duration.ofMinutes(1);
+    /** Even a job that does not wait for its key must outlast the claim of a winner that has died. */
+    private static final Duration SHORTEST_CLAIMING = Claim.LEASE.plusSeconds(1);
+    private static final Duration HEAD_START = Duration.ofSeconds(1);
+    /** How long a stopping instance waits for Redis after the head start. */
+    private static final Duration LAST_PATIENCE = Duration.ofSeconds(2);
+
+    private final Instant endOfWait;
+    private final Instant endOfClaiming;
+    private final Instant nextTick;
+    private final BooleanSupplier stopping;
+    private volatile @Nullable Instant endOfHeadStart;
+
+    TickTimes(Duration wait, Duration untilNextTick, BooleanSupplier stopping) {
+        Instant now = Instant.now();
+        this.nextTick = now.plus(untilNextTick);
+        this.endOfWait = now.plus(shorter(wait, untilNextTick));
+        this.endOfClaiming = now.plus(shorter(Collections.max(List.of(wait, SHORTEST_CLAIMING)), untilNextTick));
+        this.stopping = stopping;
+    }
+
+    boolean isStopping() {
+        return stopping.getAsBoolean();
+    }
+
+    /** Returns true once, when it finds that the instance is stopping, and begins the others' head start. */
+    boolean noticeStop() {
+        if (endOfHeadStart != null || !isStopping()) {
+            return false;
+        }
+        endOfHeadStart = Instant.now().plus(shorter(HEAD_START, until(endOfClaiming).dividedBy(2)));
+        return true;
+    }
+
+    boolean mayClaim() {
+        Instant headStart = endOfHeadStart;
+        return !isPast(endOfClaiming) && (headStart == null || isPast(headStart));
+    }
+
+    /** A winner may begin after this instance's own wait has ended, so a provisional claim is watched for longer. */
+    boolean isTooLate(Status claim) {
+        Instant headStart = endOfHeadStart;
+        return isPast(claim == Status.PROVISIONAL ? nextTick : endOfClaiming)
+                || claim == Status.UNKNOWN && headStart != null && isPast(headStart.plus(LAST_PATIENCE));
+    }
+
+    boolean isNextTickDue() {
+        return isPast(nextTick);
+    }
+
+    Duration waitLeft() {
+        return until(endOfWait);
+    }
+
+    Duration lifeOfFinalClaim() {
+        return until(nextTick).plus(CLOCK_DIFFERENCE);
+    }
+
+    private static boolean isPast(Instant time) {
+        return until(time).isZero();
+    }
+
+    private static Duration until(Instant time) {
+        return Collections.max(List.of(Duration.between(Instant.now(), time), Duration.ZERO));
+    }
+
+    private static Duration shorter(Duration one, Duration other) {
+        return Collections.min(List.of(one, other));
+    }
+}
