@@ -157,3 +157,94 @@ tests:
               summary: a has held the lock orders for over five minutes
               runbook_url: runbook.md#judge-the-holder
       - {alertname: LockStuck, eval_time: 8m}
+
+  - name: a missed or cut-off tick fires for ten minutes, also before the instance's first scrape
+    interval: 1m
+    input_series:
+      - series: redislock_ticks_total{job="shop", instance="a", task="Jobs.bill", outcome="missed"}
+        values: 0x19 1x30
+      - series: redislock_ticks_total{job="shop", instance="b", task="Jobs.bill", outcome="cut_off"}
+        values: _x20 1x30
+    alert_rule_test:
+      - {alertname: JobTickLost, eval_time: 19m}
+      - alertname: JobTickLost
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {job: shop, task: Jobs.bill, outcome: missed, severity: warning}
+            exp_annotations:
+              summary: A tick of the job Jobs.bill was missed or cut off (missed)
+              runbook_url: runbook.md#check-a-cron-tick
+          - exp_labels: {job: shop, task: Jobs.bill, outcome: cut_off, severity: warning}
+            exp_annotations:
+              summary: A tick of the job Jobs.bill was missed or cut off (cut_off)
+              runbook_url: runbook.md#check-a-cron-tick
+      - {alertname: JobTickLost, eval_time: 31m}
+
+  - name: a run that fails fires, although the other instance has left the tick to it without an error
+    interval: 1m
+    input_series:
+      - series: &ranOnA redislock_ticks_total{job="shop", instance="a", task="Jobs.bill", outcome="ran"}
+        values: 3x200
+      - series: redislock_ticks_total{job="shop", instance="a", task="Jobs.bill", outcome="failed"}
+        values: 0x99 1x100
+      - series: &leftByB redislock_ticks_total{job="shop", instance="b", task="Jobs.bill", outcome="elsewhere"}
+        values: 3x99 4x100
+      - series: redislock_ticks_total{job="shop", instance="a", task="Jobs.other", outcome="ran"}
+        values: 0+1x200
+    alert_rule_test:
+      - {alertname: JobWithoutSuccess, eval_time: 164m}
+      - &withoutSuccess
+        alertname: JobWithoutSuccess
+        eval_time: 166m
+        exp_alerts:
+          - exp_labels: {job: shop, task: Jobs.bill, severity: critical}
+            exp_annotations:
+              summary: The job Jobs.bill was due over an hour ago, and has not succeeded on any instance
+              runbook_url: runbook.md#check-a-cron-tick
+      - {alertname: JobWithoutSuccess, eval_time: 176m}
+
+  - name: a run that ends with its process fires, although that process reports nothing more
+    interval: 1m
+    input_series:
+      - {series: *ranOnA, values: 3x104 stale 0x95}
+      - {series: *start, values: 0x104 stale 6330x95}
+      - {series: *leftByB, values: 3x99 4x100}
+    alert_rule_test:
+      - *withoutSuccess
+
+  - name: a run of an hour is quiet
+    interval: 1m
+    input_series:
+      - {series: *ranOnA, values: 3x159 4x100}
+      - {series: *leftByB, values: 3x99 4x160}
+    promql_expr_test:
+      - &neverFired {expr: 'count_over_time(ALERTS[5h])', eval_time: 250m, exp_samples: []}
+
+  - name: a deployment that replaces the instances after a run is quiet
+    interval: 1m
+    input_series:
+      - {series: *ranOnA, values: 3x99 4x1 stale}
+      - {series: *leftByB, values: 3x99 4x3 stale}
+      - series: &ranOnC redislock_ticks_total{job="shop", instance="c", task="Jobs.bill", outcome="ran"}
+        values: _x102 0x160
+      - series: redislock_ticks_total{job="shop", instance="c", task="Jobs.bill", outcome="missed"}
+        values: _x102 0x160
+    promql_expr_test:
+      - *neverFired
+
+  - name: a run before a new instance's first scrape is quiet
+    interval: 1m
+    input_series:
+      - {series: *ranOnC, values: _x100 1x160}
+      - {series: *leftByB, values: 0x99 1x3 stale}
+    promql_expr_test:
+      - *neverFired
+
+  - name: a run just after a restart is quiet, although the count is the same
+    interval: 1m
+    input_series:
+      - {series: *ranOnA, values: 1x260}
+      - {series: *start, values: 0x99 5970x160}
+      - {series: *leftByB, values: 1x99 2x160}
+    promql_expr_test:
+      - *neverFired

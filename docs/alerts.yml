@@ -89,3 +89,36 @@ groups:
         annotations:
           summary: "Calls for the lock {{ $labels.lock }} were refused because too many were pending"
           runbook_url: overload.md#limits
+
+  - name: redislock-jobs
+    rules:
+      # The outcomes that the ticks of each cron job have had in the last ten minutes, on any instance.
+      - record: outcome:redislock_ticks:recent
+        expr: |
+          group by (job, task, outcome) (
+            increase(redislock_ticks_total[10m]) > 0
+            or (redislock_ticks_total > 0
+              unless redislock_ticks_total offset 10m
+              unless on (job, instance) up offset 10m == 0)
+            or (redislock_ticks_total > 0
+              and on (job, instance) time() - process_start_time_seconds < 600)
+          )
+
+      - alert: JobTickLost
+        expr: outcome:redislock_ticks:recent{outcome=~"missed|cut_off"}
+        labels:
+          severity: warning
+        annotations:
+          summary: "A tick of the job {{ $labels.task }} was missed or cut off ({{ $labels.outcome }})"
+          runbook_url: runbook.md#check-a-cron-tick
+
+      - alert: JobWithoutSuccess
+        # A run may take an hour. If you allow it more with autoRenew, add the difference to both durations.
+        expr: |
+          group by (job, task) (outcome:redislock_ticks:recent offset 65m)
+          unless on (job, task) max_over_time(outcome:redislock_ticks:recent{outcome="ran"}[70m])
+        labels:
+          severity: critical
+        annotations:
+          summary: "The job {{ $labels.task }} was due over an hour ago, and has not succeeded on any instance"
+          runbook_url: runbook.md#check-a-cron-tick

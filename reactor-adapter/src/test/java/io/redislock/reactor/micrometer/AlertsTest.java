@@ -37,7 +37,7 @@ class AlertsTest {
     void everySeriesOfTheAlertsIsScrapedAfterALocksFirstUse() throws IOException {
         new UptimeMetrics().bindTo(registry);
 
-        assertScraped(Files.readString(ALERTS));
+        assertScraped(Files.readString(ALERTS).split("redislock-jobs")[0]); // the starter tests the meter of jobs
     }
 
     @Test
