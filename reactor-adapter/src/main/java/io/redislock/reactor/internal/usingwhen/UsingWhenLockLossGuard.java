@@ -15,28 +15,18 @@ import reactor.core.publisher.Mono;
  * Watches all locks that a {@code RedisLock.usingWhen} held when its work began, so that the loss of any of them
  * cancels the work. A release is not a loss, so the work may release some of the locks early.
  */
-final class UsingWhenLockLossGuard implements LockProtectingWork {
-
-    private final RedisLock emittedLock;
-    private final List<RedisLock> otherLocks;
-    private final RedisLock allLocks;
-    private final boolean finishOnCancel;
-    private final boolean stopOnCancel;
-    private final UsingWhenLocksToRelease locksToRelease;
+record UsingWhenLockLossGuard(RedisLock handle, List<RedisLock> otherLocks, RedisLock allLocks, boolean finishOnCancel,
+        boolean stopOnCancel, UsingWhenLocksToRelease locksToRelease) implements LockProtectingWork {
 
     /**
-     * @param emittedLock the lock that the acquisition has emitted, which may be the application's own wrapper
+     * @param handle the lock that the acquisition has emitted, which may be the application's own wrapper
      * @param otherLocks the other locks that it has acquired and not released, including any inside such a wrapper
      */
-    UsingWhenLockLossGuard(RedisLock emittedLock, List<RedisLock> otherLocks, boolean finishOnCancel,
+    UsingWhenLockLossGuard(RedisLock handle, List<RedisLock> otherLocks, boolean finishOnCancel,
             boolean stopOnCancel, UsingWhenLocksToRelease locksToRelease) {
-        this.emittedLock = emittedLock;
-        this.otherLocks = otherLocks;
-        this.allLocks = otherLocks.isEmpty() ? emittedLock
-                : new CompositeLock(List.of(), Stream.concat(Stream.of(emittedLock), otherLocks.stream()).toList());
-        this.finishOnCancel = finishOnCancel;
-        this.stopOnCancel = stopOnCancel;
-        this.locksToRelease = locksToRelease;
+        this(handle, otherLocks, otherLocks.isEmpty() ? handle
+                : new CompositeLock(List.of(), Stream.concat(Stream.of(handle), otherLocks.stream()).toList()),
+                finishOnCancel, stopOnCancel, locksToRelease);
     }
 
     void requireHeld() {
@@ -45,11 +35,6 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
                     "The first argument of RedisLock.usingWhen has emitted a lock that is not held. It must acquire on "
                             + "each subscription: do not cache it, and do not release the lock that it emits"));
         }
-    }
-
-    @Override
-    public RedisLock handle() {
-        return emittedLock;
     }
 
     @Override
@@ -63,8 +48,8 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
      */
     @Override
     public Mono<Boolean> release() {
-        return locksToRelease.stopTrackingIfOnlyLock(emittedLock) ? emittedLock.release()
-                : locksToRelease.endAndReleaseAll(emittedLock);
+        return locksToRelease.stopTrackingIfOnlyLock(handle) ? handle.release()
+                : locksToRelease.endAndReleaseAll(handle);
     }
 
     @Override
@@ -74,7 +59,7 @@ final class UsingWhenLockLossGuard implements LockProtectingWork {
                 return false;
             }
         }
-        return emittedLock.isAcquired();
+        return handle.isAcquired();
     }
 
     @Override

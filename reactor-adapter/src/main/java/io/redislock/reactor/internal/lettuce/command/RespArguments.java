@@ -12,19 +12,9 @@ import java.util.List;
  * {@link CommandArgs}, which wraps each argument and encodes keys and values through a temporary buffer. A
  * {@code CommandArgs} is built only when tracing, a listener or a log inspects the command.
  */
-final class RespArguments {
+record RespArguments(String[] arguments, int firstKeyIndex, int keyCount) {
 
     private static final int CRLF = '\r' << 8 | '\n';
-
-    private final String[] arguments;
-    private final int firstKeyIndex;
-    private final int keyCount;
-
-    private RespArguments(String[] arguments, int firstKeyIndex, int keyCount) {
-        this.arguments = arguments;
-        this.firstKeyIndex = firstKeyIndex;
-        this.keyCount = keyCount;
-    }
 
     /** The first argument, if there is one, is the command's key. */
     static RespArguments of(String... arguments) {

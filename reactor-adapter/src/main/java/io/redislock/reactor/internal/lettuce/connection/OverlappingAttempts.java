@@ -50,21 +50,13 @@ public final class OverlappingAttempts {
      */
     public static Mono<Timed<StatefulRedisConnection<String, String>>> connect(
             Mono<StatefulRedisConnection<String, String>> first, Mono<StatefulRedisConnection<String, String>> extra) {
-        return new MonoDiscardOnCancel<>(() -> new Race(first, extra), null);
+        return new MonoDiscardOnCancel<>(() -> new Race(first, extra, Disposables.composite(), new AtomicBoolean()),
+                null);
     }
 
-    private static final class Race
+    private record Race(Mono<StatefulRedisConnection<String, String>> first,
+            Mono<StatefulRedisConnection<String, String>> extra, Disposable.Composite attempts, AtomicBoolean decided)
             implements MonoDiscardOnCancel.Source<Timed<StatefulRedisConnection<String, String>>> {
-
-        private final Mono<StatefulRedisConnection<String, String>> first;
-        private final Mono<StatefulRedisConnection<String, String>> extra;
-        private final Disposable.Composite attempts = Disposables.composite();
-        private final AtomicBoolean decided = new AtomicBoolean();
-
-        Race(Mono<StatefulRedisConnection<String, String>> first, Mono<StatefulRedisConnection<String, String>> extra) {
-            this.first = first;
-            this.extra = extra;
-        }
 
         @Override
         public Mono<Timed<StatefulRedisConnection<String, String>>> run() {

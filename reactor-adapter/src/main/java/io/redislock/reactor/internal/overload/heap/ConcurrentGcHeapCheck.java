@@ -15,7 +15,7 @@ import org.jspecify.annotations.Nullable;
  * only the old generation is measured. Live data soon moves there when memory is short, and the old generation can grow
  * to the whole heap.
  */
-final class ConcurrentGcHeapCheck {
+record ConcurrentGcHeapCheck(GarbageCollectorMXBean collector, MemoryPoolMXBean pool, boolean generational) {
 
     private static final double FULL_HEAP_RATIO = 0.75;
     /**
@@ -23,16 +23,6 @@ final class ConcurrentGcHeapCheck {
      * objects that have died since it was last marked.
      */
     private static final double FULL_OLD_GENERATION_RATIO = 0.8;
-
-    private final GarbageCollectorMXBean collector;
-    private final MemoryPoolMXBean pool;
-    private final boolean generational;
-
-    ConcurrentGcHeapCheck(GarbageCollectorMXBean collector, MemoryPoolMXBean pool, boolean generational) {
-        this.collector = collector;
-        this.pool = pool;
-        this.generational = generational;
-    }
 
     /** Returns {@code null} if the collector is neither ZGC nor Shenandoah. May block. */
     static @Nullable ConcurrentGcHeapCheck forCurrentCollector(List<MemoryPoolMXBean> heap) {

@@ -21,7 +21,7 @@ import org.springframework.core.env.Environment;
  * <p>They are not bound to a bean, because Spring Boot prints a value that it cannot bind, and Actuator can list such
  * beans. Either could reveal the password.
  */
-public final class ConnectionProperties {
+public record ConnectionProperties(Environment environment, Binder binder) {
 
     private static final ConfigurationPropertyName PREFIX = ConfigurationPropertyName.of("redislock.connection");
     /** The binder leaves a placeholder in the value if it cannot resolve it. */
@@ -30,12 +30,8 @@ public final class ConnectionProperties {
     public static final List<ConfigurationPropertyName> NAMES =
             Stream.of("url", "username", "password", "sentinel-password", "cluster").map(PREFIX::append).toList();
 
-    private final Environment environment;
-    private final Binder binder;
-
     public ConnectionProperties(Environment environment) {
-        this.environment = environment;
-        this.binder = Binder.get(environment);
+        this(environment, Binder.get(environment));
     }
 
     /** Empty and misspelled properties count too, or a mistake would move the locks to the application's Redis. */

@@ -17,8 +17,13 @@ import org.springframework.core.env.Environment;
 
 import static io.redislock.spring.boot.internal.BlockingLog.LOG;
 
-/** Warns of properties that seem meant for the locks, but are ignored because their name or prefix is wrong. */
-public final class PropertyNameWarnings {
+/**
+ * Warns of properties that seem meant for the locks, but are ignored because their name or prefix is wrong.
+ *
+ * @param listProperties the known properties that also take an index, as in {@code name[0]}
+ */
+public record PropertyNameWarnings(Environment environment, List<ConfigurationPropertyName> knownProperties,
+        List<ConfigurationPropertyName> listProperties) {
 
     public static final ConfigurationPropertyName PREFIX = ConfigurationPropertyName.of("redislock");
 
@@ -33,18 +38,6 @@ public final class PropertyNameWarnings {
     private static final Pattern ACTUATOR_PROPERTIES = Pattern.compile(
             "management(?:healthredislockenabled|endpointredislocks(?:enabled|access|cachetimetolive))");
     private static final Pattern SEPARATOR = Pattern.compile("\\P{Alnum}");
-
-    private final Environment environment;
-    private final List<ConfigurationPropertyName> knownProperties;
-    private final List<ConfigurationPropertyName> listProperties;
-
-    /** The {@code listProperties} are the known properties that also take an index, as in {@code name[0]}. */
-    public PropertyNameWarnings(Environment environment, List<ConfigurationPropertyName> knownProperties,
-            List<ConfigurationPropertyName> listProperties) {
-        this.environment = environment;
-        this.knownProperties = knownProperties;
-        this.listProperties = listProperties;
-    }
 
     public void warnOfIgnoredProperties() {
         List<IterableConfigurationPropertySource> listed = propertySources()
