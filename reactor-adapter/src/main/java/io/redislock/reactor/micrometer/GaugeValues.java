@@ -25,7 +25,7 @@ final class GaugeValues {
      * <p>The map's keys are weak, so that an unused registry can be collected. A {@code GaugeValues} must therefore
      * never refer strongly to its registry, or the registry would stay in memory forever.
      */
-    private static final Map<MeterRegistry, GaugeValues> BY_REGISTRY = new WeakHashMap<>();
+    private static final Map<MeterRegistry, GaugeValues> BY_REGISTRY = Collections.synchronizedMap(new WeakHashMap<>());
 
     private final Map<String, AtomicInteger> heldCounts = new HashMap<>();
     private final Map<String, AtomicInteger> waitingCounts = new HashMap<>();
@@ -40,9 +40,7 @@ final class GaugeValues {
     }
 
     static GaugeValues of(MeterRegistry registry) {
-        synchronized (BY_REGISTRY) {
-            return BY_REGISTRY.computeIfAbsent(registry, absentKey -> new GaugeValues());
-        }
+        return BY_REGISTRY.computeIfAbsent(registry, absentKey -> new GaugeValues());
     }
 
     synchronized AtomicInteger heldCount(String lockName) {

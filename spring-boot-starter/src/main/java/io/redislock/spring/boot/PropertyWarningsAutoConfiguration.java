@@ -2,7 +2,6 @@ package io.redislock.spring.boot;
 
 import io.lettuce.core.resource.ClientResources;
 import io.redislock.LockOptions;
-import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.internal.audit.LockedBeanAuditor;
 import io.redislock.spring.boot.internal.connection.CommandObservationPredicate;
 import io.redislock.spring.boot.internal.connection.ConnectionProperties;

@@ -23,21 +23,15 @@ import org.springframework.util.ClassUtils;
  * among connection factories alone would miss that mistake, and the locks would silently use the application's default
  * Redis.
  */
-final class QualifiedConnectionFactoryFinder {
-
-    private QualifiedConnectionFactoryFinder() {
-    }
+final class QualifiedConnectionFactoryFinder implements Condition {
 
     /**
      * Matches if any bean is annotated with {@link RedisLockConnectionFactory}. Spring Boot's
      * {@code @ConditionalOnBean} would overlook a bean that is declared with {@code defaultCandidate = false}.
      */
-    static final class ExistsCondition implements Condition {
-
-        @Override
-        public boolean matches(ConditionContext context, AnnotatedTypeMetadata metadata) {
-            return !findQualifiedBeanNames(Objects.requireNonNull(context.getBeanFactory())).isEmpty();
-        }
+    @Override
+    public boolean matches(ConditionContext context, AnnotatedTypeMetadata metadata) {
+        return !findQualifiedBeanNames(Objects.requireNonNull(context.getBeanFactory())).isEmpty();
     }
 
     /**

@@ -49,7 +49,7 @@ final class StoreConditions {
         static class SingleOrPrimaryFactory {
         }
 
-        @Conditional(QualifiedConnectionFactoryFinder.ExistsCondition.class)
+        @Conditional(QualifiedConnectionFactoryFinder.class)
         static class QualifiedFactory {
         }
     }

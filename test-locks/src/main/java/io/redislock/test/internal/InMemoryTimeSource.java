@@ -15,9 +15,8 @@ import reactor.core.scheduler.Schedulers;
  * <p>The announcement is queued until the test's change has returned, because it runs the application's cancel
  * handlers, and the engine may notice the loss under a monitor.
  */
-public final class InMemoryTimeSource implements TimeSource {
+public final class InMemoryTimeSource extends ReactorClock implements TimeSource {
 
-    private final ReactorClock clock = new ReactorClock();
     private final ThreadLocal<@Nullable Queue<Runnable>> pendingAnnouncements = new ThreadLocal<>();
 
     /** Runs a test's change to the store, such as deleting a key. A loss handler may call this method again. */
@@ -48,15 +47,5 @@ public final class InMemoryTimeSource implements TimeSource {
     @Override
     public Scheduler timerScheduler() {
         return Schedulers.parallel();
-    }
-
-    @Override
-    public long nanoTime() {
-        return clock.nanoTime();
-    }
-
-    @Override
-    public long wallMillis() {
-        return clock.wallMillis();
     }
 }

@@ -1,8 +1,7 @@
 package io.redislock.test.internal;
 
-import java.util.concurrent.TimeUnit;
-
 import io.redislock.internal.lease.LeaseClock;
+import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import reactor.test.scheduler.VirtualTimeScheduler;
 
@@ -10,7 +9,7 @@ import reactor.test.scheduler.VirtualTimeScheduler;
  * Follows virtual time while Reactor has a {@link VirtualTimeScheduler}, and real time otherwise. When one takes over
  * from the other, it goes on from its last reading: virtual time begins at zero, far from the time of the machine.
  */
-public final class ReactorClock implements LeaseClock {
+public class ReactorClock implements LeaseClock {
 
     private @Nullable VirtualTimeScheduler followed;
     private long offsetNanos = -System.nanoTime();

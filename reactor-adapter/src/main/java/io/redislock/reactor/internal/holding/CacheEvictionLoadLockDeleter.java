@@ -5,7 +5,6 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.OutageReporter;
 import java.time.Duration;
-import java.util.Iterator;
 import java.util.LinkedHashSet;
 import java.util.Map;
 import java.util.Objects;
@@ -148,12 +147,8 @@ final class CacheEvictionLoadLockDeleter {
         }
 
         @Nullable LockKey poll() {
-            Iterator<LockKey> keys = waitingKeys.iterator();
-            if (!keys.hasNext()) {
-                return null;
-            }
-            LockKey first = keys.next();
-            keys.remove();
+            LockKey first = waitingKeys.stream().findFirst().orElse(null);
+            waitingKeys.remove(first);
             return first;
         }
     }

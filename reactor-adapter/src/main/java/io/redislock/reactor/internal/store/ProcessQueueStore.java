@@ -29,9 +29,7 @@ public interface ProcessQueueStore {
     Mono<Answer<Optional<String>>> getAndSet(String key, String value);
 
     /** Writes a node's new state, and notifies the next process in the queue. */
-    default Mono<?> setAndNotify(String key, String value) {
-        return getAndSet(key, value);
-    }
+    Mono<?> setAndNotify(String key, String value);
 
     /** If the value is {@link #WAITING}, the {@link KeyWatcher} is notified of a later {@link #setAndNotify}. */
     Mono<Answer<Optional<String>>> readAndWatchNode(String key);

@@ -47,10 +47,6 @@ public final class OnDemandThreadScheduler implements Scheduler {
     @GuardedBy("this")
     private boolean retryScheduled;
 
-    OnDemandThreadScheduler(String name, boolean mayBlock, BooleanSupplier retained) {
-        this(name, mayBlock, retained, null);
-    }
-
     OnDemandThreadScheduler(String name, boolean mayBlock, BooleanSupplier retained, @Nullable Scheduler retryTimer) {
         this.name = name;
         this.mayBlock = mayBlock;

@@ -19,12 +19,16 @@ public record GuardedWorkOperator<L, T>(Mono<L> acquisition, Function<L, LockPro
 
     /** Emits the work's values as they come, but normally completes or fails only after the release. */
     public Flux<T> toFlux() {
-        return new AssemblyHookApplyingFlux<T>() {
+        return new Flux<T>() {
             @Override
             public void subscribe(CoreSubscriber<? super T> actual) {
                 // The error for a loss can arrive on another thread while a value is being emitted.
                 new WorkSubscriber<L, T>(Operators.serialize(actual), work, false, options)
                         .start(acquisition, guardFactory);
+            }
+
+            Flux<T> applyAssemblyHooks() {
+                return onAssembly(this);
             }
         }.applyAssemblyHooks();
     }

@@ -86,6 +86,11 @@ class ProcessQueueNodePropertyTest implements ProcessQueueStore {
     }
 
     @Override
+    public Mono<?> setAndNotify(String key, String value) {
+        return getAndSet(key, value);
+    }
+
+    @Override
     public Mono<Boolean> renewIfExists(String key) {
         return Mono.empty();
     }

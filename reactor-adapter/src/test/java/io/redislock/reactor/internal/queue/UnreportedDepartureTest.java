@@ -141,6 +141,11 @@ class UnreportedDepartureTest implements ProcessQueueStore {
     }
 
     @Override
+    public Mono<?> setAndNotify(String key, String value) {
+        return getAndSet(key, value);
+    }
+
+    @Override
     public Mono<Boolean> renewIfExists(String key) {
         return Mono.fromSupplier(() -> keys.get(key) != null);
     }

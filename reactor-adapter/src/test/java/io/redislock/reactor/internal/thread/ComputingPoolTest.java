@@ -42,7 +42,8 @@ class ComputingPoolTest {
     private final AtomicInteger started = new AtomicInteger();
     private final AtomicLong loopNanos = new AtomicLong();
     private volatile ThreadProbe probe = PREEMPTED;
-    private final GrowingThreadPool pool = new GrowingThreadPool(new OnDemandThreadScheduler(name, true, () -> false),
+    private final GrowingThreadPool pool = new GrowingThreadPool(
+            new OnDemandThreadScheduler(name, true, () -> false, null),
             timer, INTERVAL, () -> end.isDone() ? Duration.ZERO : Duration.ofHours(1),
             thread -> probe.cpuNanosIfInJava(thread));
 

@@ -15,7 +15,7 @@ import reactor.core.scheduler.NonBlocking;
 class OnDemandThreadSchedulerTest {
 
     private final AtomicBoolean retained = new AtomicBoolean();
-    private final OnDemandThreadScheduler own = new OnDemandThreadScheduler("own", false, retained::get);
+    private final OnDemandThreadScheduler own = new OnDemandThreadScheduler("own", false, retained::get, null);
 
     @Test
     void retainedThreadStaysUntilItIsUnused() {
@@ -63,7 +63,7 @@ class OnDemandThreadSchedulerTest {
 
         tenant.set("acme");
         own.schedule(() -> seen.complete(tenant.get()));
-        new OnDemandThreadScheduler("other", true, () -> false)
+        new OnDemandThreadScheduler("other", true, () -> false, null)
                 .schedule(() -> seenWhereBlockingIsAllowed.complete(tenant.get()));
         tenant.remove();
 

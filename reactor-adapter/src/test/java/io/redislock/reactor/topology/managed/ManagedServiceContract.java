@@ -1,8 +1,5 @@
 package io.redislock.reactor.topology.managed;
 
-import static io.redislock.reactor.topology.replicas.Replicas.get;
-import static org.assertj.core.api.Assertions.assertThat;
-
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.SetArgs;
 import io.lettuce.core.api.sync.RedisCommands;
@@ -33,6 +30,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
+
+import static io.redislock.reactor.topology.replicas.Replicas.get;
+import static org.assertj.core.api.Assertions.assertThat;
 
 /** The store contract and waiting between instances, under the restrictions of one kind of service. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
@@ -88,7 +89,8 @@ abstract class ManagedServiceContract extends LockStoreContract {
         redis = deployment.adminConnection(service.server());
         // Connects the way a replacement does, whereas the instances take the path of a first connection.
         store = new LettuceLockStore(
-                new OwnConnection(service.client(), List.of(), "contract:unused").connectingLater(opened -> { }));
+                new OwnConnection(service.client(), List.of(), "contract:unused")
+                .connectingLater(opened -> { }, Context.empty()));
         store.watch(new NoOpKeyWatcher()); // so that it publishes where tracking is refused
         deployment.closeAfterTest((AutoCloseable) () -> get(store.close()));
         get(store.query(LockKey.of("", "contract:unused"), Await.PATIENCE));

@@ -20,6 +20,9 @@ public final class HiddenFields implements RuntimeHintsRegistrar {
             find("reactor.core.publisher.MonoCreate$DefaultMonoSink", "disposable");
     public static final @Nullable Field SINK_ON_DISPOSE =
             find("reactor.core.publisher.FluxCreate$SinkDisposable", "disposable");
+    public static final @Nullable Field TRANSACTION_LISTENERS = find(
+            "org.springframework.transaction.support.AbstractPlatformTransactionManager",
+            "transactionExecutionListeners");
 
     public static boolean reachesRequestBody() {
         return REQUEST_BODY != null && REQUEST_BODY_ERROR != null;
@@ -28,7 +31,8 @@ public final class HiddenFields implements RuntimeHintsRegistrar {
     @Override
     public void registerHints(RuntimeHints hints, @Nullable ClassLoader loader) {
         Stream.of(REQUEST_BODY, REQUEST_BODY_ERROR, RESPONSE_BODY, RESPONSE_BODY_READER, SINK_CALLBACKS,
-                SINK_ON_DISPOSE).filter(Objects::nonNull).forEach(hints.reflection()::registerField);
+                SINK_ON_DISPOSE, TRANSACTION_LISTENERS).filter(Objects::nonNull)
+                .forEach(hints.reflection()::registerField);
     }
 
     private static @Nullable Field find(String owner, String name) {

@@ -146,7 +146,7 @@ public final class EventLoopWatchdog {
     }
 
     private synchronized void onProbeRan() {
-        budget = EventLoopBudget.getOrCreateForEventLoop(loop);
+        budget = EventLoopBudget.getOrCreateForEventLoop(loop, System::nanoTime);
         probePending = false;
         stuckTicks = 0;
         if (blocked) {

@@ -8,7 +8,6 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
-
 import org.jspecify.annotations.Nullable;
 import org.springframework.aop.SpringProxy;
 import org.springframework.aop.framework.AdvisedSupport;
@@ -25,13 +24,10 @@ import org.springframework.util.ReflectionUtils;
  * Reads the configuration and the target of a proxy. Spring's {@code Advised} interface is not enough for that, because
  * it does not expose the advisor chain factory, and opaque proxies do not implement it.
  */
-public final class ProxyIntrospection {
+public final class ProxyIntrospection implements RuntimeHintsRegistrar {
 
     private static final Class<?> SPRING_INVOCATION_HANDLER_CLASS = ClassUtils.resolveClassName(
             "org.springframework.aop.framework.JdkDynamicAopProxy", AdvisedSupport.class.getClassLoader());
-
-    private ProxyIntrospection() {
-    }
 
     public static boolean isProxy(@Nullable Object bean) {
         return bean instanceof SpringProxy || bean instanceof Proxy;
@@ -120,11 +116,8 @@ public final class ProxyIntrospection {
         return field;
     }
 
-    public static final class NativeImageHints implements RuntimeHintsRegistrar {
-
-        @Override
-        public void registerHints(RuntimeHints hints, @Nullable ClassLoader loader) {
-            hints.reflection().registerField(findConfigurationField());
-        }
+    @Override
+    public void registerHints(RuntimeHints hints, @Nullable ClassLoader loader) {
+        hints.reflection().registerField(findConfigurationField());
     }
 }

@@ -2,6 +2,7 @@ package io.redislock.spring.boot.internal.audit;
 
 import io.redislock.spring.boot.internal.locked.MethodReflection;
 import java.lang.reflect.Method;
+import java.util.List;
 import java.util.Objects;
 import java.util.stream.Stream;
 import org.springframework.beans.factory.config.BeanPostProcessor;
@@ -46,7 +47,6 @@ record UnproxiedJobOrListener(Class<?> type, ConfigurableListableBeanFactory bea
     private boolean hasPostProcessor(String className) {
         return Stream.of(beans.getBeanNamesForType(BeanPostProcessor.class, true, false))
                 .map(name -> beans.getType(name, false)).filter(Objects::nonNull)
-                .flatMap(processor -> MethodReflection.typeHierarchy(processor).stream())
-                .anyMatch(processor -> processor.getName().equals(className));
+                .anyMatch(processor -> MethodReflection.extendsAny(processor, List.of(className)));
     }
 }

@@ -20,23 +20,7 @@ final class CacheGeneration {
     /** Applies if the wait for a load is all but unlimited. */
     private static final Duration MAX_EXPIRY = Duration.ofDays(1);
 
-    private final ReactiveRedisLocks locks;
-    private final String key;
-    /** Outlasts the longest hold of a load's lock. */
-    private final Duration expiry;
-    private final String candidate;
-    private final Mono<String> query;
-    private final Mono<Boolean> create;
-
-    /** Call this on the caller's thread, where a decorator of the locks may read a thread-local tenant. */
-    CacheGeneration(ReactiveRedisLocks locks, LockOptions options, String cacheName) {
-        this.locks = locks;
-        this.key = key(cacheName);
-        this.expiry = Collections.min(List.of(options.maxHold().orElseThrow().plus(options.expiry()), MAX_EXPIRY));
-        // Only a value that looks like a generated owner value is ever deleted.
-        this.candidate = randomHex() + randomHex();
-        this.query = locks.query(key);
-        this.create = locks.take(key, candidate, expiry);
+    private CacheGeneration() {
     }
 
     static String key(String cacheName) {
@@ -46,14 +30,23 @@ final class CacheGeneration {
     /**
      * Reads the generation, and emits a check that tells whether it has ended since. Neither fails: if Redis is
      * unavailable, the load counts as current, as one without a lock does.
+     *
+     * <p>Call this on the caller's thread, where a decorator of the locks may read a thread-local tenant.
      */
-    Mono<Mono<Boolean>> watch() {
-        return query.filterWhen(present -> locks.extend(key, present, expiry))
+    static Mono<Mono<Boolean>> watch(ReactiveRedisLocks locks, LockOptions options, String cacheName) {
+        String key = key(cacheName);
+        // The key outlasts the longest hold of a load's lock.
+        Duration expiry = Collections.min(List.of(options.maxHold().orElseThrow().plus(options.expiry()), MAX_EXPIRY));
+        // Only a value that looks like a generated owner value is ever deleted.
+        String candidate = randomHex() + randomHex();
+        Mono<String> query = locks.query(key);
+        Mono<Boolean> create = locks.take(key, candidate, expiry);
+        return Mono.defer(() -> query.filterWhen(present -> locks.extend(key, present, expiry))
                 .switchIfEmpty(create.flatMap(created -> created ? Mono.empty() : query))
                 .defaultIfEmpty(candidate)
                 .map(first -> query.map(last -> !last.equals(first)).defaultIfEmpty(true).onErrorReturn(false))
                 .onErrorReturn(Mono.just(false))
-                .contextWrite(ExpectedLockDeletionMarker::mark);
+                .contextWrite(ExpectedLockDeletionMarker::mark));
     }
 
     private static String randomHex() {

@@ -102,8 +102,8 @@ final class SingleFlightCacheCall<T> {
         if (!load.canSkipCaching()) {
             return lock -> loadUnderLock(lock, Mono.just(false));
         }
-        CacheGeneration generation = new CacheGeneration(locks, options, cacheName());
-        return lock -> generation.watch().flatMap(wasCleared -> loadUnderLock(lock, wasCleared));
+        Mono<Mono<Boolean>> generation = CacheGeneration.watch(locks, options, cacheName());
+        return lock -> generation.flatMap(wasCleared -> loadUnderLock(lock, wasCleared));
     }
 
     /** Completes empty if the value could be stale, which makes the flight's other callers start over. */

@@ -69,22 +69,6 @@ public record ConnectionProperties(Environment environment, Binder binder) {
                 known.equals(name) || PropertyNameWarnings.isEnvironmentVariableAlias(name, known, source));
     }
 
-    String url() {
-        return readResolved("url").strip();
-    }
-
-    String username() {
-        return readResolved("username").strip();
-    }
-
-    String password() {
-        return readResolved("password");
-    }
-
-    String sentinelPassword() {
-        return readResolved("sentinel-password");
-    }
-
     boolean cluster() {
         try {
             return binder.bind(PREFIX + ".cluster", Boolean.class).orElse(false);
@@ -94,7 +78,7 @@ public record ConnectionProperties(Environment environment, Binder binder) {
         }
     }
 
-    private String readResolved(String property) {
+    String readResolved(String property) {
         String value = read(PREFIX.append(property));
         if (PLACEHOLDER.matcher(value).find()) {
             throw new LocksNotStartedException(PREFIX.append(property) + " has an unresolved placeholder.",

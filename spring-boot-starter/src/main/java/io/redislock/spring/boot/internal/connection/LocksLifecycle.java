@@ -1,6 +1,6 @@
 package io.redislock.spring.boot.internal.connection;
 
-import org.jspecify.annotations.Nullable;
+import java.util.Optional;
 import org.springframework.context.SmartLifecycle;
 
 /**
@@ -11,45 +11,34 @@ public final class LocksLifecycle implements SmartLifecycle {
 
     public static final String BEAN_NAME = "redisLockLifecycle";
 
-    private volatile @Nullable SpringRedisLocks locks;
+    private volatile Optional<SpringRedisLocks> locks = Optional.empty();
 
     /** Receives the bean as soon as it is created. Injection could supply a decorator or a test's replacement. */
     public void setLocks(SpringRedisLocks created) {
-        locks = created;
+        locks = Optional.of(created);
     }
 
     void onContextStopping() {
-        SpringRedisLocks current = locks;
-        if (current != null) {
-            current.onContextStopping();
-        }
+        locks.ifPresent(SpringRedisLocks::onContextStopping);
     }
 
     @Override
     public void start() {
-        SpringRedisLocks current = locks;
-        if (current != null) {
-            current.start();
-        }
+        locks.ifPresent(SpringRedisLocks::start);
     }
 
     @Override
     public void stop() {
-        SpringRedisLocks current = locks;
-        if (current != null) {
-            current.stop();
-        }
+        locks.ifPresent(SpringRedisLocks::stop);
     }
 
     @Override
     public boolean isRunning() {
-        SpringRedisLocks current = locks;
-        return current != null && current.isRunning();
+        return locks.filter(SpringRedisLocks::isRunning).isPresent();
     }
 
     @Override
     public int getPhase() {
-        SpringRedisLocks current = locks;
-        return current == null ? 0 : current.getPhase();
+        return locks.map(SpringRedisLocks::getPhase).orElse(0);
     }
 }

@@ -2,6 +2,7 @@ package io.redislock.spring.boot.internal.connection;
 
 import io.redislock.spring.boot.internal.advice.ProxyIntrospection;
 import io.redislock.spring.boot.internal.locked.LockedMethods;
+import io.redislock.spring.boot.internal.locked.MethodReflection;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
@@ -33,6 +34,8 @@ import org.springframework.util.ClassUtils;
  * <p>Every bean that injects the locks belongs to step 1. A bean that uses them only indirectly, such as a message
  * listener that calls a {@code @Locked} service, is harder to place: finishing work might call it, and would find it
  * stopped. It is normally selected only if no work needs it, and if it has the same phase as the locks.
+ *
+ * <p>Spring stops this bean's phase, the default one, first, so it can still change the order of the later phases.
  */
 public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, String locksBeanName)
         implements SmartLifecycle, ApplicationListener<ContextClosedEvent>, PriorityOrdered {
@@ -171,23 +174,12 @@ public record ShutdownOrderRegistrar(ConfigurableListableBeanFactory beans, Stri
     }
 
     private static boolean isReactorResourceFactory(Object bean) {
-        for (Class<?> type = bean.getClass(); type != null; type = type.getSuperclass()) {
-            if (type.getName().equals(REACTOR_RESOURCE_FACTORY_CLASS)) {
-                return true;
-            }
-        }
-        return false;
+        return MethodReflection.extendsAny(bean.getClass(), List.of(REACTOR_RESOURCE_FACTORY_CLASS));
     }
 
     /** Spring must call {@link #stop()} even if the startup fails before it reaches this bean's phase. */
     @Override
     public boolean isRunning() {
         return true;
-    }
-
-    /** Spring stops this phase first, so this bean can still change the order of the later phases. */
-    @Override
-    public int getPhase() {
-        return Integer.MAX_VALUE;
     }
 }

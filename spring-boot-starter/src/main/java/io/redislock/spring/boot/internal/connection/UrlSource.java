@@ -22,8 +22,9 @@ public final class UrlSource implements RedisSource {
     public UrlSource(ConnectionProperties properties) {
         properties.requireKnownNames();
         this.cluster = properties.cluster();
-        this.seeds = RedisUrlParser.parse(properties.url(), properties.username(), properties.password(), cluster);
-        String sentinelPassword = properties.sentinelPassword();
+        this.seeds = RedisUrlParser.parse(properties.readResolved("url").strip(),
+                properties.readResolved("username").strip(), properties.readResolved("password"), cluster);
+        String sentinelPassword = properties.readResolved("sentinel-password");
         if (!sentinelPassword.isEmpty()) {
             StaticCredentialsProvider login = new StaticCredentialsProvider(null, sentinelPassword.toCharArray());
             seeds.get(0).getSentinels().forEach(sentinel -> sentinel.setCredentialsProvider(login));

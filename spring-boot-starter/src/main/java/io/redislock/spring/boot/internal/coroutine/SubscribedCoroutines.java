@@ -28,22 +28,20 @@ import reactor.util.context.ContextView;
  */
 public final class SubscribedCoroutines {
 
-    private final ContextView context;
     private volatile @Nullable Subscription subscription;
     private volatile @Nullable Job job;
 
-    private SubscribedCoroutines(ContextView context) {
-        this.context = context;
+    private SubscribedCoroutines() {
     }
 
     /** Subscribe to the result only once. The coroutine is registered before a cancel returns. */
     public static Flux<Object> trackAfterCancel(Publisher<?> body, ContextView context) {
-        SubscribedCoroutines source = new SubscribedCoroutines(context);
+        SubscribedCoroutines source = new SubscribedCoroutines();
         return Flux.<Object>from(body)
                 .doOnSubscribe(subscription -> source.subscription = subscription)
                 // A cancel clears the links that lead to the job.
                 .doOnCancel(() -> source.job = jobOf(findSource(source.subscription)))
-                .doFinally(end -> source.registerIfCancelled());
+                .doFinally(end -> source.registerIfCancelled(context));
     }
 
     /** Tries both kinds of body. A hook or an agent that hides the source does not count as a failure. */
@@ -61,7 +59,7 @@ public final class SubscribedCoroutines {
     }
 
     /** A job that the cancel has not reached, as behind {@code share()}, may never end. */
-    private void registerIfCancelled() {
+    private void registerIfCancelled(ContextView context) {
         Job found = job;
         if (found != null && found.isCancelled()) {
             Disposable registration = WorkTracker.registerCoroutine(context);

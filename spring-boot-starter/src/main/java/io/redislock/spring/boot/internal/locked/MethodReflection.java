@@ -4,12 +4,12 @@ import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.lang.reflect.Proxy;
 import java.util.Arrays;
+import java.util.Collection;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
-
 import org.springframework.core.KotlinDetector;
 import org.springframework.core.KotlinReflectionParameterNameDiscoverer;
 import org.springframework.core.ResolvableType;
@@ -34,6 +34,11 @@ public final class MethodReflection {
         types.removeIf(next -> next == Object.class || next == Proxy.class || Proxy.isProxyClass(next)
                 || ClassUtils.isLambdaClass(next));
         return types;
+    }
+
+    /** Compares by name, so the classes need not be on the class path. */
+    public static boolean extendsAny(Class<?> type, Collection<String> classNames) {
+        return typeHierarchy(type).stream().map(Class::getName).anyMatch(classNames::contains);
     }
 
     private static void addInterfaces(Class<?> type, Set<Class<?>> types) {

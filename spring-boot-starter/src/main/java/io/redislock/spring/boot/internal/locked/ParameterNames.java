@@ -49,13 +49,8 @@ final class ParameterNames {
     }
 
     static Optional<List<String>> firstComplete(Method method, List<Function<Method, String @Nullable []>> sources) {
-        for (Function<Method, String @Nullable []> source : sources) {
-            String[] names = source.apply(method);
-            if (names != null && names.length >= requiredNames(method)) {
-                return Optional.of(List.of(names));
-            }
-        }
-        return Optional.empty();
+        return sources.stream().map(source -> source.apply(method))
+                .filter(names -> names != null && names.length >= requiredNames(method)).findFirst().map(List::of);
     }
 
     /** This class is loaded only if kotlin-reflect is present. */

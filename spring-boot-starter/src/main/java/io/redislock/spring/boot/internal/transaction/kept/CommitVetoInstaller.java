@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.internal.transaction.kept;
 
+import io.redislock.spring.boot.internal.HiddenFields;
 import io.redislock.spring.boot.internal.advice.ProxyIntrospection;
 import java.lang.reflect.Field;
 import java.util.ArrayList;
@@ -22,7 +23,7 @@ import org.springframework.util.ReflectionUtils;
  */
 public final class CommitVetoInstaller implements BeanPostProcessor, PriorityOrdered {
 
-    private static final @Nullable Field LISTENERS = findListenersField();
+    private static final @Nullable Field LISTENERS = HiddenFields.TRANSACTION_LISTENERS;
 
     @Override
     public int getOrder() {
@@ -62,15 +63,6 @@ public final class CommitVetoInstaller implements BeanPostProcessor, PriorityOrd
             manager.setTransactionExecutionListeners(listeners);
         } else {
             ReflectionUtils.setField(LISTENERS, manager, listeners);
-        }
-    }
-
-    private static @Nullable Field findListenersField() {
-        try {
-            Field field = AbstractPlatformTransactionManager.class.getDeclaredField("transactionExecutionListeners");
-            return field.trySetAccessible() ? field : null;
-        } catch (NoSuchFieldException renamed) {
-            return null;
         }
     }
 }
