@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.transactions;
 
+import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatCode;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
@@ -12,8 +13,10 @@ import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisServer;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
@@ -55,6 +58,17 @@ class FurtherKeysInDrainTest {
                     .isInstanceOf(LockUnavailableException.class);
             work.dispose();
         });
+    }
+
+    @Test
+    void jobThatABlockingTransactionOnlyStartsIsRefused() {
+        CompletableFuture<Object> job = new CompletableFuture<>();
+        run(locks -> jdbc.executeWithoutResult(status -> {
+            handle(locks, key).block(Await.PATIENCE);
+            locks.close().subscribe();
+            locks.withLock(key + 1, Mono::just).subscribe(job::complete, job::complete);
+            assertThat(job).succeedsWithin(Await.PATIENCE).isInstanceOf(LockUnavailableException.class);
+        }));
     }
 
     private void inTransaction(boolean reactive, Mono<?>... steps) {

@@ -79,7 +79,7 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
                 : BY_CALLER.get(new Awaiter(context, subscriber).identity());
         for (LeaseOwner around : known == null ? ownersFrom(innermost) : known.all()) {
             if (around.keepsLease()) {
-                return true;
+                return subscriber == null || !new Awaiter(context, subscriber).isJob();
             }
         }
         return false;
