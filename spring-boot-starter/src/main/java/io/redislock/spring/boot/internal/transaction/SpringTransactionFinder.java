@@ -36,7 +36,8 @@ public final class SpringTransactionFinder implements TransactionFinder {
     @Override
     public void beforeAcquisition(ContextView context, LockOptions options) {
         TransactionContext transaction = context.getOrDefault(TransactionContext.class, null);
-        if (transaction == null || !options.isFinishOnCancel() || CallContext.of(context).acquiringScope() == null) {
+        CallContext call = CallContext.of(context);
+        if (transaction == null || !options.isFinishOnCancel() || call.acquiringScope() == null) {
             return;
         }
         // Work can still use a suspended transaction's connection, if the inner one belongs to another manager.
@@ -48,8 +49,7 @@ public final class SpringTransactionFinder implements TransactionFinder {
         if (current != null && transaction.isActualTransactionActive()) {
             enclosing.add(current);
         }
-        CallContext.of(context)
-                .setTransactionTrackers(enclosing.stream().map(FinishingWorkSynchronization::findOrAddTracker).toList());
+        call.setTransactionTrackers(enclosing.stream().map(FinishingWorkSynchronization::findOrAddTracker).toList());
     }
 
     @Override
