@@ -8,7 +8,7 @@ import java.nio.file.Path;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/** A {@link Peer} in a JVM of its own, on one version of the library. */
+/** A {@link Peer} or {@link JobPeer} in a JVM of its own, on one version of the library. */
 final class PeerProcess {
 
     private final Version version;
@@ -22,11 +22,15 @@ final class PeerProcess {
 
     /** @param cluster whether the server is a Cluster of one node */
     PeerProcess(Version version, String redisUri, boolean cluster) throws IOException {
+        this(version, Peer.class, redisUri, Boolean.toString(cluster));
+    }
+
+    PeerProcess(Version version, Class<?> application, String redisUri, String setting) throws IOException {
         this.version = version;
-        log = Path.of("target", version + ".log").toAbsolutePath();
+        log = Path.of("target", application.getSimpleName() + "-" + version + ".log").toAbsolutePath();
         process = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "java").toString(),
                 "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", version.classPath(),
-                Peer.class.getName(), redisUri, Boolean.toString(cluster))
+                application.getName(), redisUri, setting)
                 .redirectError(log.toFile())
                 .start();
         commands = new PrintWriter(process.outputWriter(), true);

@@ -37,6 +37,10 @@ record Version(String name, List<Path> jars) {
         return sharesAndQueues() && !name.equals("53df8da");
     }
 
+    boolean claimsTicks() {
+        return namesHolders() && !name.equals("1aded86");
+    }
+
     /** The class path of these tests, with this version in place of the current one. */
     String classPath() {
         return Stream.concat(jars.stream(), ownClassPath().filter(entry -> !isPublished(entry)))
