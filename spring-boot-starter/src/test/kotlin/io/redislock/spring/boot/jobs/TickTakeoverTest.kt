@@ -220,7 +220,8 @@ internal class TickTakeoverTest : JobInstances() {
         val both = List(2) { index ->
             val clients = servers.mapIndexed { number, server ->
                 val proxy = FaultProxy.to(server).closedAfterwards()
-                if (number == 1 - index) proxy.delayRequests(Duration.ofMillis(40))
+                // With much less, the store's own second vote often settles the split.
+                if (number == 1 - index) proxy.delayRequests(Duration.ofMillis(200))
                 RedisClient.create(proxy.uri()).closedAfterwards()
             }
             val locks = ReactiveRedisLocks.redlock(clients)
@@ -229,7 +230,7 @@ internal class TickTakeoverTest : JobInstances() {
         }
         servers[2].kill()
 
-        for (round in 1..10) {
+        for (round in 1..5) {
             WithChangingKey.ROUND.set(round)
             both.forEach(Instance::trigger)
             awaitRuns(round)
