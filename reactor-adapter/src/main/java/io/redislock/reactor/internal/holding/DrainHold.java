@@ -34,6 +34,10 @@ public final class DrainHold implements Disposable {
             pending = ofLocks.delayDrain();
             tooLate = ofLocks.mustRejectAcquisition(false);
         }
+        return isAwaited();
+    }
+
+    public synchronized boolean isAwaited() {
         return pending != null && !tooLate;
     }
 

@@ -79,12 +79,15 @@ public final class Tick {
                 .doFinally(signal -> claim.release().doFinally(released -> drain.dispose()).subscribe());
     }
 
-    /** Call this when {@link #run} has ended. Only a cancel leaves the outcome open until then. */
+    /**
+     * Call this when {@link #run} has ended. Only a cancel leaves the outcome open until then. A tick for which the
+     * drain has not waited is left to the others.
+     */
     synchronized TickOutcome outcome() {
         return outcome != null ? outcome : switch (state) {
             case BEGUN -> TickOutcome.CUT_OFF;
             case WATCHING, DECLINED -> TickOutcome.ELSEWHERE;
-            case CONTENDING, CLAIMED -> TickOutcome.MISSED;
+            case CONTENDING, CLAIMED -> drain.isAwaited() ? TickOutcome.MISSED : TickOutcome.ELSEWHERE;
         };
     }
 
