@@ -26,11 +26,11 @@ import reactor.core.publisher.Sinks;
 /**
  * One trigger of a cron job on one instance. It repeats a step until the tick has an outcome.
  *
- * <pre>
- *   WATCHING &lt;--- another has the claim --- CONTENDING --- claim taken ---&gt; CLAIMED --- lock, final claim ---&gt; BEGUN
- *            --- the claim is free again --&gt;            &lt;------ yield ------    |
- *                                                                               '--- advice declines ---&gt; DECLINED
- * </pre>
+ * <pre>{@code
+ *   WATCHING <-- another has the claim -- CONTENDING -- claim taken --> CLAIMED -- lock, final claim --> BEGUN
+ *            -- the claim is free again ->           <----- yield -----    |
+ *                                                                          '-- advice declines --> DECLINED
+ * }</pre>
  *
  * <p>Only a winner runs the job's advice. It <i>yields</i>, which cancels that advice and frees the claim, when it
  * loses the claim or Redis, and when its instance begins to stop. A stopping instance gives the others a head start,
