@@ -172,6 +172,20 @@ class ResponseEndTest {
         }
     }
 
+    @Test
+    void filtersLearnOfALossThatOnlyTheReleaseAfterADownloadReveals() throws IOException {
+        answers.put(id, request -> methods.file(id, file, Mono.empty()).flatMap(content -> ok().body(
+                (response, context) -> BodyInserters.fromResource(content).insert(response, context)
+                        .then(locks.query(id)).flatMap(owner -> locks.release(id, owner)).then())));
+
+        try (Socket client = connect("Content-Length: 0")) {
+            Await.until("the request has ended", () -> filterSignals.containsKey(id));
+            assertThat(client.isClosed()).isFalse();
+        }
+
+        assertThat(filterSignals.get(id)).isNotEqualTo(SignalType.ON_COMPLETE);
+    }
+
     private static Channel channelOf(ServerRequest request) {
         return ServerHttpResponseDecorator.<Connection>getNativeResponse(request.exchange().getResponse()).channel();
     }

@@ -57,6 +57,14 @@ internal open class DroppedBodyTest {
             return locks.withLockMany(id) { Flux.just(1).concatWith(Mono.never()) }.doOnCancel { cancelled += id }
         }
 
+        @GetMapping("/shared/{id}")
+        fun shared(@PathVariable("id") id: String, response: ServerHttpResponse): Flux<Int> =
+            uncommitted(id, response).share()
+
+        @GetMapping("/secondLock/{id}")
+        fun secondLock(@PathVariable("id") id: String, response: ServerHttpResponse): Mono<ResponseEntity<Flux<Int>>> =
+            locks.withLock("quota:$id") { Mono.just(id) }.map { ResponseEntity.ok(uncommitted(it, response)) }
+
         @GetMapping("/lockedLater/{id}")
         fun lockedLater(@PathVariable("id") id: String, response: ServerHttpResponse): Flux<Int> {
             response.beforeCommit { Mono.error(UnsupportedOperationException()) }
@@ -96,7 +104,7 @@ internal open class DroppedBodyTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = ["uncommitted", "lockedLater"])
+    @ValueSource(strings = ["uncommitted", "shared", "secondLock", "lockedLater"])
     fun streamWhoseResponseCannotBeCommittedIsCancelled(path: String) {
         val id = UUID.randomUUID().toString()
 

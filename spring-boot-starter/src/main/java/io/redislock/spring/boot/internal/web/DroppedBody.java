@@ -1,6 +1,5 @@
 package io.redislock.spring.boot.internal.web;
 
-import io.redislock.reactor.internal.work.CallerLookup;
 import io.redislock.reactor.internal.work.SubscriberChain;
 import io.redislock.spring.boot.internal.HiddenFields;
 import java.lang.reflect.Field;
@@ -24,26 +23,14 @@ import reactor.core.publisher.Operators;
  * or another commit action fails, the server never subscribes. Spring before 7.1 then does not cancel the stream, so a
  * lock around it would be renewed for an hour.
  *
- * <p>This action is added at the first lock call. If it comes too late, or an earlier one fails, that call's own
- * subscribers lead to the stream instead.
+ * <p>Each request gets this action before any other. At its first lock call, the commit may have begun already, and the
+ * response's list of actions may be in use by another thread.
  *
  * <p>A decorator of the response would be simpler, but applications cast the response to the server's own types.
  */
 final class DroppedBody extends Mono<Void> {
 
     private volatile @Nullable Object commit;
-    private volatile @Nullable Object endOfFirstCall;
-
-    <T> Mono<T> findBehind(Mono<T> firstAcquisition, Runnable onFound) {
-        return new Mono<>() {
-            @Override
-            public void subscribe(CoreSubscriber<? super T> subscriber) {
-                endOfFirstCall = CallerLookup.findLast(subscriber.currentContext(), subscriber);
-                onFound.run();
-                firstAcquisition.subscribe(subscriber);
-            }
-        };
-    }
 
     @Override
     public void subscribe(CoreSubscriber<? super Void> subscriber) {
@@ -79,13 +66,12 @@ final class DroppedBody extends Mono<Void> {
         Object start = commit;
         Field body = HiddenFields.RESPONSE_BODY;
         Field reader = HiddenFields.RESPONSE_BODY_READER;
-        if (body == null || reader == null) {
+        if (start == null || body == null || reader == null) {
             return null;
         }
         Class<?> writeType = body.getDeclaringClass();
-        Object write = start == null ? null : SubscriberChain.DOWNSTREAM.walkUntil(start, writeType::isInstance);
-        Object found = writeType.isInstance(write) ? ReflectionUtils.getField(body, write) : endOfFirstCall;
-        return reader.getDeclaringClass().isInstance(found) && ReflectionUtils.getField(reader, found) == null ? found
-                : null;
+        Object write = SubscriberChain.DOWNSTREAM.walkUntil(start, writeType::isInstance);
+        Object found = writeType.isInstance(write) ? ReflectionUtils.getField(body, write) : null;
+        return found != null && ReflectionUtils.getField(reader, found) == null ? found : null;
     }
 }

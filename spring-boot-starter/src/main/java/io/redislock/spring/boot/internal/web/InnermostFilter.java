@@ -28,13 +28,6 @@ public final class InnermostFilter implements WebFilter {
         request.handled = null;
         LockedRequest locked = request.locked;
         // A filter may have taken the body, to write it after the chain.
-        if (locked == null || !exchange.getResponse().isCommitted()) {
-            return Mono.empty();
-        } else if (exchange.getResponse().getHeaders().getContentLength() < 0) {
-            return locked.locks().release();
-        }
-        // The client has the whole body. It could close its connection, and so cancel the waiting filters.
-        locked.locks().release().onErrorComplete().subscribe();
-        return Mono.empty();
+        return locked != null && exchange.getResponse().isCommitted() ? locked.afterWrite() : Mono.empty();
     }
 }

@@ -31,20 +31,23 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
     private final Consumer<Throwable> abort;
     private final RequestWork work = new RequestWork();
     private final LeaseOwner locks = LeaseOwner.of(this);
-    private final DroppedBody streamedBody = new DroppedBody();
+    private final DroppedBody streamedBody;
     private final Disposable.Swap singleBody = Disposables.swap();
     private final AtomicBoolean calledLock = new AtomicBoolean();
     private volatile boolean begun;
     private volatile boolean over;
     private volatile boolean hasLateBuffers;
     private volatile boolean writingFile;
+    private volatile boolean delivered;
 
     /** @param loop {@code null} if the server does not run on Netty */
-    LockedRequest(DisconnectRule rule, @Nullable RequestLoop loop, Consumer<Throwable> abort) {
+    LockedRequest(DisconnectRule rule, DroppedBody streamedBody, @Nullable RequestLoop loop,
+            Consumer<Throwable> abort) {
         this.request = rule.request();
         this.response = rule.response();
         this.rule = rule;
         this.outlastsClient = rule.canWorkOutlastClient();
+        this.streamedBody = streamedBody;
         this.loop = loop;
         this.abort = abort;
     }
@@ -58,6 +61,9 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
 
     /** @param cancel runs now, later on any thread, or never if the request ends first */
     void onDisconnect(Runnable cancel) {
+        if (delivered) {
+            return;
+        }
         response.beforeCommit(() -> Mono.defer(this::preventFutileWrite));
         if (response.isCommitted()) {
             singleBody.dispose();
@@ -83,6 +89,15 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
         return drain == null ? Mono.empty() : drain;
     }
 
+    /**
+     * Releases the keys that a written response has kept. Its client may close the connection meanwhile, which must not
+     * cancel the filters that wait for the release.
+     */
+    Mono<Void> afterWrite() {
+        delivered = outlastsClient && locks.keepsLease();
+        return locks.release();
+    }
+
     /** Call this when the request has completed or failed. Subscribe to the result, which fails with a loss. */
     Mono<Void> end() {
         work.onEnd();
@@ -101,14 +116,13 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
      * Any body may be read from a service's file, but server-sent events would keep that file's lock for ever. The
      * response's type alone does not show them, because Spring 6 gives that type to any stream of buffers.
      */
-    private Mono<Void> onCommit() {
+    void onCommit() {
         writingFile = response.getHeaders().getFirst(HttpHeaders.ACCEPT_RANGES) != null;
         if (!writingFile
                 && DisconnectRule.isOfServerSentEvents(response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE))
                 && DisconnectRule.isOfServerSentEvents(request.getHeaders().getFirst(HttpHeaders.ACCEPT))) {
             locks.giveUpTentativeLeases();
         }
-        return streamedBody;
     }
 
     // ---- the locks' side -------------------------------------------------------------------------------------------
@@ -118,18 +132,15 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
         if (loop != null) {
             loop.onLockCall();
         }
-        if (calledLock.getAndSet(true)) {
-            return work.admit(call, time, acquisition);
-        }
-        response.beforeCommit(this::onCommit);
-        if (DisconnectRule.isOnNetty(response)) {
-            CutOffBody.protect(request);
-        }
-        return streamedBody.findBehind(work.admit(call, time, acquisition), () -> {
+        if (!calledLock.getAndSet(true)) {
+            if (DisconnectRule.isOnNetty(response)) {
+                CutOffBody.protect(request);
+            }
             if (over) {
                 streamedBody.cancelIfUnread(response);
             }
-        });
+        }
+        return work.admit(call, time, acquisition);
     }
 
     @Override

@@ -10,6 +10,7 @@ import org.springframework.http.server.reactive.ServerHttpRequest;
 import org.springframework.http.server.reactive.ServerHttpResponse;
 import org.springframework.web.server.ServerWebExchange;
 import reactor.core.CoreSubscriber;
+import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
 import reactor.util.context.Context;
 
@@ -22,6 +23,7 @@ final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, Enc
     private final Thread thread = Thread.currentThread();
     private final @Nullable Executor loop = ThreadExecutorMap.currentExecutor();
     private final Context context;
+    private final DroppedBody streamedBody = new DroppedBody();
     private Subscription upstream = Operators.emptySubscription();
     /** Is present while a handler has the request. */
     volatile @Nullable ServerWebExchange handled;
@@ -46,7 +48,7 @@ final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, Enc
     private synchronized LockedRequest createRequest() {
         LockedRequest known = locked;
         if (known == null) {
-            known = new LockedRequest(new DisconnectRule(request, response, () -> handled),
+            known = new LockedRequest(new DisconnectRule(request, response, () -> handled), streamedBody,
                     loop == null || !DisconnectRule.isOnNetty(response) ? null
                             : new RequestLoop(thread, loop, () -> ThreadExecutorMap.currentExecutor() != null),
                     this::abort);
@@ -71,6 +73,14 @@ final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, Enc
             claimSignal();
             upstream.cancel();
         });
+    }
+
+    Mono<Void> onCommit() {
+        LockedRequest known = locked;
+        if (known != null) {
+            known.onCommit();
+        }
+        return streamedBody;
     }
 
     // ---- the application's side ------------------------------------------------------------------------------------

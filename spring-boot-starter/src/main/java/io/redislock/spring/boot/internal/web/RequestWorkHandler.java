@@ -18,7 +18,9 @@ public record RequestWorkHandler(HttpHandler delegate) implements HttpHandler {
         return new MonoOperator<Void, Void>(delegate.handle(request, response)) {
             @Override
             public void subscribe(CoreSubscriber<? super Void> server) {
-                source.subscribe(new RequestSubscriber(server, request, response));
+                RequestSubscriber subscriber = new RequestSubscriber(server, request, response);
+                response.beforeCommit(subscriber::onCommit);
+                source.subscribe(subscriber);
             }
         };
     }

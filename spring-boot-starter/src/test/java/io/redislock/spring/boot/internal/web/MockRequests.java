@@ -21,7 +21,7 @@ public final class MockRequests {
         MockServerHttpResponse response =
                 new MockServerHttpResponse(new NettyDataBufferFactory(UnpooledByteBufAllocator.DEFAULT));
         return new LockedRequest(new DisconnectRule(MockServerHttpRequest.post("/").build(), response, () -> null),
-                loop, loss -> { });
+                new DroppedBody(), loop, loss -> { });
     }
 
     public static Context contextOf(LockedRequest request) {
