@@ -72,6 +72,24 @@ internal class JobDeploymentTest : JobInstances() {
     }
 
     @Test
+    fun servicesThatShareAJobsClassButNotItsCronBothRun() {
+        start(OfMono::class.java, properties = named("shop")).trigger()
+        start(OfMono::class.java, properties = named("billing") + "cron=0 0 ${tick.hour} * * ?").trigger()
+
+        awaitRuns(2)
+    }
+
+    @Test
+    fun adviceMayRunTheWorkForSeveralTenantsAtOnce() {
+        val instance = start(OfMono::class.java) { aroundEachRun { job -> Mono.`when`(job, job, job) } }
+
+        instance.trigger()
+
+        awaitRuns(3)
+        instance.awaitOutcomes("ran")
+    }
+
+    @Test
     fun loserWarnsOnceIfAnotherServiceTakesItsTicks(log: CapturedOutput) {
         val (shop, secondShop, billing) = listOf("shop", "shop", "billing").map {
             start(OfMono::class.java, properties = named(it))

@@ -34,7 +34,7 @@ import org.springframework.scheduling.Trigger
 import org.springframework.scheduling.annotation.EnableScheduling
 import org.springframework.scheduling.annotation.Scheduled
 import org.springframework.scheduling.concurrent.ConcurrentTaskScheduler
-import org.springframework.scheduling.support.SimpleTriggerContext
+import org.springframework.scheduling.support.CronTrigger
 import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
 
@@ -92,7 +92,8 @@ internal abstract class JobInstances {
         private val tasks = CopyOnWriteArrayList<Runnable>()
 
         override fun schedule(task: Runnable, trigger: Trigger): ScheduledFuture<*>? {
-            if (trigger.nextExecution(SimpleTriggerContext(clock)) != null) tasks.add(task)
+            check(trigger is CronTrigger) { "An application's scheduler may rely on getting only its own jobs" }
+            tasks.add(task)
             return null
         }
 

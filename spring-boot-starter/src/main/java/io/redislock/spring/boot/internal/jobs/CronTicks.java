@@ -1,6 +1,7 @@
 package io.redislock.spring.boot.internal.jobs;
 
 import io.redislock.LockOptions;
+import io.redislock.internal.protocol.KeyChange;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.composed.WaitBudget;
@@ -35,8 +36,8 @@ import reactor.util.context.ContextView;
  * long ago a run began, and not what it was for.
  *
  * <p>The clock names the tick, so a late trigger finds the claim, and nothing has to be remembered. One key of the
- * claim is also named after the cron's text, and one after the method, so a deployment may change either. These names
- * are stored data.
+ * claim is also named after the cron's text, and one after the application and the method, so a deployment may change
+ * either. These names are stored data.
  */
 public final class CronTicks {
 
@@ -102,9 +103,10 @@ public final class CronTicks {
         Instant now = schedule.now();
         Instant due = tickAt(schedule, now);
         DrainHold drain = new DrainHold();
+        String claimant = environment.applicationName() + "/" + name;
         Claim claim = new Claim(terms.locks,
-                List.of(claimPrefix(terms.keys, schedule) + due, claimPrefix(terms.keys, name) + due),
-                environment.applicationName() + "/" + name, Context.of(context).put(DrainHold.class, drain));
+                List.of(claimPrefix(terms.keys, schedule) + due, claimPrefix(terms.keys, claimant) + due),
+                claimant, Context.of(context).put(DrainHold.class, drain));
         TickTimes times = new TickTimes(WaitBudget.totalWait(terms.options),
                 Duration.between(now, Objects.requireNonNullElse(schedule.tickAfter(due), due)),
                 () -> environment.isClosed() || drain.hasDrainBegun());
@@ -128,7 +130,8 @@ public final class CronTicks {
         if (winner != null && !winner.equals(application + name) && !warnedOfRival.getAndSet(true)) {
             LOG.warn("The job {} has left its tick {} to {}, which has the same key. That is expected while a "
                     + "deployment renames the job or its application. Otherwise the two take each other's ticks: give "
-                    + "each service its own redislock.key-prefix", application + name, due, WireText.line(winner));
+                    + "each service its own redislock.key-prefix. {}", application + name, due, WireText.line(winner),
+                    KeyChange.WARNING);
         }
         // A job that was renamed counts the tick under the name of its run, or it would seem to have had no success.
         boolean renamed = winner != null && application.length() > 1 && winner.startsWith(application);

@@ -5,19 +5,19 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.atomic.AtomicReference;
 import org.jspecify.annotations.Nullable;
+import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.support.DefaultSingletonBeanRegistry;
 import org.springframework.context.ApplicationListener;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.event.ContextRefreshedEvent;
 import org.springframework.core.Ordered;
 import org.springframework.core.env.Environment;
-import org.springframework.scheduling.SchedulingAwareRunnable;
 import org.springframework.scheduling.TaskScheduler;
 import org.springframework.scheduling.annotation.ScheduledAnnotationBeanPostProcessor;
 import org.springframework.scheduling.annotation.SchedulingConfigurer;
 import org.springframework.scheduling.config.ScheduledTaskRegistrar;
+import org.springframework.scheduling.config.TaskSchedulerRouter;
 import org.springframework.util.ClassUtils;
 
 /**
@@ -80,24 +80,20 @@ public final class JobEnvironment implements ApplicationListener<ContextRefreshe
     Clock clockOf(String schedulerQualifier) {
         Clock clock = clocksByQualifier.get(schedulerQualifier);
         if (clock == null) {
-            clock = askScheduler(schedulerQualifier);
+            clock = askScheduler(resolve(schedulerQualifier));
             clocksByQualifier.put(schedulerQualifier, clock);
         }
         return clock;
     }
 
-    /** Uses a trigger that never fires, because Spring's router of schedulers does not pass on {@code getClock}. */
     private Clock askScheduler(String qualifier) {
-        AtomicReference<Clock> shown = new AtomicReference<>();
         ScheduledTaskRegistrar tasks = registrar;
         TaskScheduler scheduler = tasks == null ? null : tasks.getScheduler();
-        if (scheduler != null) {
-            scheduler.schedule(new NoTask(qualifier), trigger -> {
-                shown.set(trigger.getClock());
-                return null;
-            });
+        ConfigurableApplicationContext own = context;
+        if (scheduler instanceof TaskSchedulerRouter && own != null) {
+            scheduler = new Router().findTarget(own.getBeanFactory(), qualifier);
         }
-        return Objects.requireNonNullElseGet(shown.get(), Clock::systemDefaultZone);
+        return Objects.requireNonNullElseGet(scheduler == null ? null : scheduler.getClock(), Clock::systemDefaultZone);
     }
 
     /** Returns an empty string if the application has no name. */
@@ -131,16 +127,16 @@ public final class JobEnvironment implements ApplicationListener<ContextRefreshe
         }
     }
 
-    private record NoTask(String qualifier) implements SchedulingAwareRunnable {
+    /** Spring's own router does not pass on {@code getClock}. This one chooses alike, and schedules nothing. */
+    private static final class Router extends TaskSchedulerRouter {
 
-        @Override
-        public String getQualifier() {
-            return qualifier;
-        }
-
-        @Override
-        public void run() {
-            // Its trigger never fires.
+        TaskScheduler findTarget(BeanFactory beans, String qualifier) {
+            setBeanFactory(beans);
+            try {
+                return qualifier.isEmpty() ? determineDefaultScheduler() : determineQualifiedScheduler(qualifier);
+            } finally {
+                destroy(); // Without a scheduler bean, it has made an executor.
+            }
         }
     }
 }

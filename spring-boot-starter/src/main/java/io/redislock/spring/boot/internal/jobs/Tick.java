@@ -53,7 +53,9 @@ public final class Tick {
     private State state = State.CONTENDING;
     @GuardedBy("this")
     private long pauseMillis = FIRST_PAUSE_MILLIS;
+    /** Is new for each run of the advice, and so tells those runs apart. */
     private volatile Sinks.Empty<Void> yielded = Sinks.empty();
+    private volatile @Nullable Object adviceThatBegan;
     /** Why the work has not begun. It is recorded at the lock, because advice may hide or wrap an error. */
     private volatile @Nullable Throwable obstacle;
     /** How the last run of the work has ended. Advice may repeat the work. */
@@ -157,14 +159,15 @@ public final class Tick {
     }
 
     /**
-     * Takes the job's lock, and runs the work if the claim can then be made final. If advice repeats work that has
-     * begun, that is an ordinary locked call.
+     * Takes the job's lock, and runs the work if the claim can then be made final. If advice repeats the work, later
+     * or at the same time, that is an ordinary locked call.
      *
      * @param locking takes the lock with the given options, around the given work
      */
     public Flux<Object> throughLock(LockOptions options, Function<RedisLock, ? extends Publisher<?>> work,
             BiFunction<LockOptions, Function<RedisLock, Publisher<?>>, Publisher<Object>> locking) {
         boolean repeated = isIn(State.BEGUN);
+        Object advice = yielded;
         AtomicReference<RedisLock> held = new AtomicReference<>();
         AtomicBoolean ended = new AtomicBoolean(); // a cancel may follow the end
         BiConsumer<TickOutcome, @Nullable Throwable> end = (how, failure) -> {
@@ -175,7 +178,7 @@ public final class Tick {
         return Flux.from(locking.apply(repeated ? options : options.waitAtMost(times.waitLeft()), lock -> {
             held.set(lock);
             return repeated ? work.apply(lock)
-                    : begin(lock).flatMapMany(begun -> new PostponedWork(() -> work.apply(lock)));
+                    : begin(lock, advice).flatMapMany(begun -> new PostponedWork(() -> work.apply(lock)));
         })).doOnComplete(() -> end.accept(TickOutcome.RAN, null))
                 .doOnCancel(() -> end.accept(TickOutcome.CUT_OFF, null))
                 .doOnError(failure -> end.accept(held.get() != null && held.get().loss().isPresent()
@@ -183,9 +186,10 @@ public final class Tick {
     }
 
     /** Completes empty if the work must not begin. */
-    private Mono<Boolean> begin(RedisLock lock) {
-        return (mustYield() ? Mono.just(false) : claim.makeFinal(times.lifeOfFinalClaim(), () -> tryBegin(lock)))
-                .doOnError(failure -> obstacle = failure).onErrorReturn(false)
+    private Mono<Boolean> begin(RedisLock lock, Object advice) {
+        return (mustYield() ? Mono.just(false)
+                : claim.makeFinal(times.lifeOfFinalClaim(), () -> tryBegin(lock, advice)))
+                .doOnError(failure -> obstacle = failure).onErrorReturn(false).map(ours -> advice == adviceThatBegan)
                 .doOnNext(begun -> {
                     if (begun) {
                         drain.dispose();
@@ -196,10 +200,11 @@ public final class Tick {
     }
 
     /** The process may have paused since it got the lock. Advice that seemed to decline may only have detached. */
-    private synchronized boolean tryBegin(RedisLock lock) {
+    private synchronized boolean tryBegin(RedisLock lock, Object advice) {
         if ((state == State.CLAIMED || state == State.DECLINED) && outcome == null && lock.isAcquired()
                 && !times.isNextTickDue()) {
             state = State.BEGUN;
+            adviceThatBegan = advice;
             return true;
         }
         return false;
@@ -214,7 +219,7 @@ public final class Tick {
     }
 
     private synchronized boolean mustYield() {
-        return times.noticeStop() || times.isNextTickDue();
+        return times.noticeStop() && times.mayOthersClaim() || times.isNextTickDue();
     }
 
     private void yieldClaim() {

@@ -46,6 +46,10 @@ final class TickTimes {
         return true;
     }
 
+    boolean mayOthersClaim() {
+        return !isPast(endOfClaiming);
+    }
+
     boolean mayClaim() {
         Instant headStart = endOfHeadStart;
         return !isPast(endOfClaiming) && (headStart == null || isPast(headStart));
