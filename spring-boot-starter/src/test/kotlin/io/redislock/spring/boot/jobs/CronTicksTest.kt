@@ -152,7 +152,7 @@ internal class CronTicksTest : JobInstances() {
         RedisClient.create(redis.uri()).use { client ->
             val commands = client.connect().sync()
             val keys = commands.scan(ScanArgs().match("*:tick:*").limit(1000)).keys
-            val byMethod = "job:tick:${OfMono::class.java.name}.run:${tick.toInstant()}"
+            val byMethod = "job:tick:/${OfMono::class.java.name}.run:${tick.toInstant()}"
             assertThat(keys).hasSize(2).contains(byMethod)
             assertThat((keys - byMethod).single()).matches("job:tick:\\p{XDigit}+:${tick.toInstant()}")
             keys.forEach { assertThat(Duration.ofSeconds(commands.ttl(it)).toHours()).isBetween(10, 12) }
