@@ -97,6 +97,6 @@ class JobUpgradeTest {
     }
 
     private List<String> claims() {
-        return redis.keys("app:" + key + ":tick:*");
+        return redis.keys("app:" + key + ":tick:*Z");
     }
 }

@@ -150,7 +150,7 @@ class GuideTest {
         run.tryEmitValue("done");
 
         ended.run();
-        assertThat(template().keys("shop:" + job + ":tick:*").collectList().block(PATIENCE)).hasSize(2);
+        assertThat(template().keys("shop:" + job + ":tick:*Z").collectList().block(PATIENCE)).hasSize(2);
     }
 
     @Test

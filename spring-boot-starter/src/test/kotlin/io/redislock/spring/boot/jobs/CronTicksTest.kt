@@ -151,7 +151,7 @@ internal class CronTicksTest : JobInstances() {
         assertThat(instance.meters.get("redislock.acquire").timers().sumOf { it.count() }).isEqualTo(1)
         RedisClient.create(redis.uri()).use { client ->
             val commands = client.connect().sync()
-            val keys = commands.scan(ScanArgs().match("*:tick:*").limit(1000)).keys
+            val keys = commands.scan(ScanArgs().match("*:tick:*Z").limit(1000)).keys
             val byMethod = "job:tick:/${OfMono::class.java.name}.run:${tick.toInstant()}"
             assertThat(keys).hasSize(2).contains(byMethod)
             assertThat((keys - byMethod).single()).matches("job:tick:\\p{XDigit}+:${tick.toInstant()}")
