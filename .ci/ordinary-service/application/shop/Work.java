@@ -7,6 +7,7 @@ import java.util.Optional;
 import org.springframework.data.redis.core.ReactiveStringRedisTemplate;
 import org.springframework.r2dbc.core.DatabaseClient;
 import org.springframework.stereotype.Component;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /** What the recipes leave to their reader. It records what happens in the database. */
@@ -60,7 +61,12 @@ class Work implements OrderController.Payments, Products.Catalog, ReportCache.Re
     }
 
     @Override
-    public Mono<Void> sendInvoices() {
+    public Flux<String> customersToInvoice() {
+        return Flux.just("1");
+    }
+
+    @Override
+    public Mono<Void> invoiceIfDue(String customer) {
         return job("invoices");
     }
 
