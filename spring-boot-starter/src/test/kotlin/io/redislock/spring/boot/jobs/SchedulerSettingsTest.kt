@@ -1,6 +1,7 @@
 package io.redislock.spring.boot.jobs
 
 import io.lettuce.core.RedisClient
+import io.lettuce.core.ScanArgs
 import io.redislock.spring.boot.Locked
 import java.time.Clock
 import java.time.Duration
@@ -125,7 +126,7 @@ internal class SchedulerSettingsTest : JobInstances() {
     private fun awaitClaimOf(expected: ZonedDateTime) {
         awaitRuns(1)
         RedisClient.create(redis.uri()).use { client ->
-            assertThat(client.connect().sync().keys("job:tick:*")).isNotEmpty()
+            assertThat(client.connect().sync().scan(ScanArgs().match("job:tick:*").limit(1000)).keys).isNotEmpty()
                 .allMatch { it.endsWith(":${expected.toInstant()}") }
         }
     }
