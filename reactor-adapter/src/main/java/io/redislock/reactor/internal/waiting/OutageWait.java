@@ -60,7 +60,7 @@ final class OutageWait {
         }
     }
 
-    /** Neither an error reply, such as a denied permission, nor a blocked event loop is cured by waiting. */
+    /** Whether waiting may cure the failure. It cures neither an error reply nor a blocked event loop. */
     private boolean isOutage(StoreFailure latest) {
         return !latest.isStranded() && (latest.isTimeout() || latest.getCause() == null || isUnreachable());
     }

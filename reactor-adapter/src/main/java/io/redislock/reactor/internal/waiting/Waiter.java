@@ -37,7 +37,7 @@ public final class Waiter extends AcquireCall {
     long arrival;
     long dueNanos;
 
-    /** Only a nested call has one. It is set before the waiter first joins its entry. */
+    /** Lets a nested call ride out an outage. It is set before the waiter first joins its entry. */
     @Nullable OutageWait outageWait;
 
     private long endNanos;

@@ -47,7 +47,7 @@ public final class JobSchedule {
     /** Whether a cron is a SpEL expression that chooses between a schedule and none. */
     private boolean maySwitchCronOn;
 
-    /** For the checks at startup, when there is no scheduler to ask yet. */
+    /** Uses the system's clock, because the checks at startup have no scheduler to ask yet. */
     public JobSchedule(Method method, UnaryOperator<String> placeholders) {
         this(method, placeholders, qualifier -> Clock.systemDefaultZone());
     }
