@@ -9,7 +9,6 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.operator.Backoff;
 import io.redislock.reactor.internal.store.Unavailable;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.GuardedWork;
 import io.redislock.reactor.internal.work.LeaderTerm;
@@ -24,6 +23,8 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.util.retry.Retry;
 
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
+
 /**
  * Implements {@link ReactiveRedisLocks#whileLeader(String, LockOptions, Function)} as a series of cycles. Each
  * {@link ElectAndLeadCycle} is one election, which is the wait for the lock, followed by a term as leader if the
@@ -35,8 +36,6 @@ import reactor.util.retry.Retry;
  * </pre>
  */
 public final class LeaderElection {
-
-    private static final AsyncLogger LOG = AsyncLogger.of(RedisLock.class);
 
     private final ReactiveRedisLocks locks;
     private final String key;
@@ -61,7 +60,7 @@ public final class LeaderElection {
      */
     private Mono<RedisLock> acquireFencedOrFallBack(Mono<RedisLock> unfenced) {
         return Mono.defer(() -> locks.acquireOrFail(key, options.fenced()))
-                .onErrorResume(Unavailable::isDenied, denied -> unfenced.doOnNext(lock -> LOG.warn(
+                .onErrorResume(Unavailable::isDenied, denied -> unfenced.doOnNext(lock -> LOCK_LOG.warn(
                         "The leader of {} has no fencing token: the Redis user lacks the permissions for fenced locks",
                         WireText.shown(key))))
                 .onErrorResume(IllegalArgumentException.class, unsupported -> unfenced);
@@ -142,7 +141,7 @@ public final class LeaderElection {
          */
         private Mono<RedisLock> onElectionFailed(Throwable failure) {
             if (failedElections == 0 && isElectionOrLeaseLost(failure) && !isEndedByClosing(failure)) {
-                LOG.warn("The election for {} failed and is retried: {}", WireText.shown(key),
+                LOCK_LOG.warn("The election for {} failed and is retried: {}", WireText.shown(key),
                         failure instanceof LockUnavailableException ? "locks are unavailable" : failure.getMessage());
             }
             Mono<RedisLock> error = Mono.error(failure);
@@ -176,8 +175,8 @@ public final class LeaderElection {
         /** Reports work that threw a {@code CancellationException}, on which a coroutine ends silently. */
         public void warnThatWorkCancelledItself(Throwable cancellation) {
             if (!isClosing()) {
-                LOG.warn("The candidacy for {} has ended, because the leader's work threw {}. To stay a candidate, "
-                        + "catch it inside the work, or use withTimeoutOrNull", WireText.shown(key),
+                LOCK_LOG.warn("The candidacy for {} has ended, because the leader's work threw {}. To stay a "
+                        + "candidate, catch it inside the work, or use withTimeoutOrNull", WireText.shown(key),
                         WireText.line(cancellation.toString()));
             }
         }

@@ -8,12 +8,13 @@ import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.RedisLock;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.work.EnclosingLocks;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import reactor.util.context.ContextView;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
 
 /**
  * Handles a call for a key that the enclosing work may already hold. A reentrant call joins that lease without sending
@@ -23,8 +24,6 @@ import reactor.util.context.ContextView;
  * @param issuer identifies the locks on which the call is made
  */
 public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOptions options) {
-
-    private static final AsyncLogger LOG = AsyncLogger.of(RedisLock.class);
 
     /** A cancel, a result and a blocking call pass through all levels on one stack. */
     private static final int MAX_DEPTH = 100;
@@ -109,7 +108,7 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
                 throw cannotAcquireError(NO_UPGRADE_REASON);
             }
             if (!heldSharing.isShared() || key.sharing().maxHolders() == 1) {
-                LOG.warn("A call for the lock {} waits for itself: the enclosing work holds that lock. "
+                LOCK_LOG.warn("A call for the lock {} waits for itself: the enclosing work holds that lock. "
                         + "Set reentrant() on the inner call to join its lease", WireText.shown(key.name()));
                 return;
             }

@@ -15,7 +15,6 @@ import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.OutageReporter.CallKind;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.work.CallContext;
 import java.time.Duration;
 import java.util.Collections;
@@ -31,6 +30,8 @@ import reactor.util.concurrent.Queues;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
+
 /**
  * The extensions of one lease, by hand and by renewal. One is in flight at a time, and none is sent after the release.
  * One thread at a time takes the next step, so what is sent has an order:
@@ -43,7 +44,6 @@ import reactor.util.context.ContextView;
  */
 final class Extensions {
 
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
     private static final AtomicIntegerFieldUpdater<Extensions> STEPS =
             AtomicIntegerFieldUpdater.newUpdater(Extensions.class, "steps");
 
@@ -176,7 +176,7 @@ final class Extensions {
     private void suspect(Throwable failure) {
         signals.outages().onFailure(CallKind.RENEW_OR_RELEASE, held.key(), failure);
         if (held.lease().suspect()) {
-            LOG.warn("The lock {} is suspect: it could not be extended and ends in {} ms unless that succeeds",
+            LOCK_LOG.warn("The lock {} is suspect: it could not be extended and ends in {} ms unless that succeeds",
                     WireText.shown(held.key()), held.lease().remaining().toMillis());
             signals.runOffTimerThread(() -> {
                 if (held.lease().isHeld()) { // no event follows the end

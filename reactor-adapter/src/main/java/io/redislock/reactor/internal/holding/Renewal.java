@@ -4,7 +4,6 @@ import io.redislock.LockOptions;
 import io.redislock.internal.lease.RenewalSchedule;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import java.lang.ref.WeakReference;
@@ -12,6 +11,8 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
 
 /**
  * Renews a lease from its acquisition until it ends. Each renewal is planned when the last one was answered,
@@ -28,7 +29,6 @@ final class Renewal extends Deadline {
     private static final long GOLDEN_RATIO = 0x9E3779B9L;
     /** A lease that was reserved for less than 1/50 of its expiry is not worth an extension. */
     private static final int NEGLIGIBLE_PART = 50;
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
 
     private final HeldLease held;
     private final WeakReference<Object> handle;
@@ -107,7 +107,7 @@ final class Renewal extends Deadline {
             return;
         }
         if (handle.get() == null) {
-            LOG.warn("The lock {} was dropped without a release after {} ms and is released now: "
+            LOCK_LOG.warn("The lock {} was dropped without a release after {} ms and is released now: "
                     + "use withLock or usingWhen", WireText.shown(held.key()), held.heldDuration().toMillis());
             held.releaseNow(held.context());
             return;

@@ -8,7 +8,6 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.composed.ReentrantJoinAndDeadlockCheck;
 import io.redislock.reactor.internal.composed.WaitBudget;
 import io.redislock.reactor.internal.kept.TransactionFinder.Owners;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import java.time.Duration;
@@ -20,6 +19,8 @@ import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
 
 /**
  * A call inside transactions or a request. It takes a turn at each owner that matters for its key, from the innermost
@@ -34,7 +35,6 @@ public final class AcquisitionInOwners implements Disposable {
 
     private static final String KEPT_BY_OWN_THREAD = "the transaction on the thread that made this call keeps the key "
             + "until it commits. If that transaction needs the result, call BlockingLocks in it";
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
 
     /** It is static, so that it also covers locks that the application has built itself. */
     private static volatile TransactionFinder transactions = new TransactionFinder() {
@@ -108,7 +108,7 @@ public final class AcquisitionInOwners implements Disposable {
         dispose();
         boolean keptOut = isKeptByAny(unaware, call.issuer(), call.key());
         if (keptOut && skipped) {
-            LOG.warn("A call for the lock {} was skipped as busy: {}", WireText.shown(call.key().name()),
+            LOCK_LOG.warn("A call for the lock {} was skipped as busy: {}", WireText.shown(call.key().name()),
                     KEPT_BY_OWN_THREAD);
         }
         return keptOut;

@@ -1,17 +1,16 @@
 package io.redislock.reactor.internal.operator;
 
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
 
 /**
  * What follows from an event of a key, to be run outside its monitor: first the commands, then the signals to callers,
  * so that a subscriber that takes its time does not hold up the next attempt.
  */
 public final class Steps {
-
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     /** Mostly there is one of each at most, which needs no list. */
     private @Nullable Runnable commands;

@@ -82,8 +82,8 @@ public final class OutageReporter {
     }
 
     public static OutageReporter forLocks(TimeSource time, Function<String, ?> serverOf) {
-        return new OutageReporter(time, AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks"),
-                "Locks are unavailable: {}", "Locks are available again", serverOf);
+        return new OutageReporter(time, AsyncLogger.LOG, "Locks are unavailable: {}", "Locks are available again",
+                serverOf);
     }
 
     public <T> Mono<T> recordOutcomeOf(CallKind kind, String key, Mono<T> outcome) {

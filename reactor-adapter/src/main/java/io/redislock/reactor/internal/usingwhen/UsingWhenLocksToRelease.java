@@ -7,7 +7,6 @@ import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.composed.CompositeLock;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import io.redislock.reactor.internal.work.UpcomingWork;
@@ -22,6 +21,8 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Signal;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
 
 /**
  * Tracks the locks that one subscription to {@link RedisLock#usingWhen} must release.
@@ -44,8 +45,6 @@ import reactor.util.context.ContextView;
  * <p>No application code runs under this object's monitor.
  */
 public final class UsingWhenLocksToRelease {
-
-    private static final AsyncLogger LOG = AsyncLogger.of(RedisLock.class);
 
     private static final String SELF_DEADLOCK_ADVICE = "If a step after the acquisition can fail, retry outside "
             + "RedisLock.usingWhen, on that step's error alone. Limit the wait with waitAtMost instead of timeout(), "
@@ -180,8 +179,8 @@ public final class UsingWhenLocksToRelease {
                     + " ms, its first argument has kept asking for the lock "
                     + key + ", which it had acquired already. " + SELF_DEADLOCK_ADVICE)));
         } else if (tryClaimWarning()) {
-            LOG.warn("A call for the lock {} waits for itself: the same RedisLock.usingWhen has acquired that lock "
-                    + "already. " + SELF_DEADLOCK_ADVICE, key);
+            LOCK_LOG.warn("A call for the lock {} waits for itself: the same RedisLock.usingWhen has acquired that "
+                    + "lock already. " + SELF_DEADLOCK_ADVICE, key);
         }
     }
 

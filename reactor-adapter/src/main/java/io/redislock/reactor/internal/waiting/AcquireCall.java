@@ -14,7 +14,6 @@ import io.redislock.reactor.internal.overload.AdmissionControl;
 import io.redislock.reactor.internal.store.OutageReporter.CallKind;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.tracing.CallerTracingContext;
 import io.redislock.reactor.internal.work.CallContext;
 import java.time.Duration;
@@ -29,6 +28,8 @@ import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
 import reactor.util.context.Context;
 
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
+
 /**
  * One call that acquires a lock. This class holds the request, and reports the outcome to the subscriber and the
  * listeners. The state for waiting is in {@link Waiter}, which is a subclass so that each call needs only one object.
@@ -38,8 +39,6 @@ import reactor.util.context.Context;
  * {@link LockEntry}.
  */
 abstract class AcquireCall {
-
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
 
     final LeaseServices leaseServices;
     final LockOptions options;
@@ -264,7 +263,8 @@ abstract class AcquireCall {
 
     void warnOfKeyWithoutExpiry() {
         if (environment.store().mayHoldData() && environment.dataKeyWarningLimit().tryAcquire(key.name())) {
-            LOG.warn("{}", LockNotAcquiredException.neverExpiring(key.name(), attempts, timeWaited()).getMessage());
+            LOCK_LOG.warn("{}",
+                    LockNotAcquiredException.neverExpiring(key.name(), attempts, timeWaited()).getMessage());
         }
     }
 

@@ -1,7 +1,6 @@
 package io.redislock.reactor.internal.work;
 
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -10,6 +9,8 @@ import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
 
 /** Work with {@code finishOnCancel} that has begun, as seen by a transaction that waits for it. */
 public final class FinishingWork {
@@ -26,8 +27,6 @@ public final class FinishingWork {
      * The wait needs a limit, because a job that is never cancelled may be waiting for a row of that transaction.
      */
     public static final Duration CANCEL_IN_TRANSIT = Duration.ofSeconds(1);
-
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks");
 
     private final WorkScope scope;
     private final BooleanSupplier cancelled;

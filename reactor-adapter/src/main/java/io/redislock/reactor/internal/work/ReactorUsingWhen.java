@@ -55,10 +55,10 @@ public final class ReactorUsingWhen {
         Function<ReactorUsingWhen, Mono<Boolean>> work = found -> Mono.just(found.hasResource());
         Flux.concat(Mono.usingWhen(resource, work, Mono::just), Flux.usingWhen(resource, work, Mono::just))
                 .filter(Boolean::booleanValue).count().filter(recognized -> recognized < 2)
-                .subscribe(recognized -> AsyncLogger.of("io.redislock.reactor.ReactiveRedisLocks").error("The locks "
-                        + "cannot recognize Reactor's usingWhen, so they will not renew a lock that is its resource. "
-                        + "They have been tested up to Reactor 3.9.1. A later version, a hook or an agent can be the "
-                        + "cause. Use withLock or RedisLock.usingWhen instead."));
+                .subscribe(recognized -> AsyncLogger.LOG.error("The locks cannot recognize Reactor's usingWhen, so "
+                        + "they will not renew a lock that is its resource. They have been tested up to Reactor 3.9.1. "
+                        + "A later version, a hook or an agent can be the cause. Use withLock or RedisLock.usingWhen "
+                        + "instead."));
     }
 
     /** Returns {@code null} for an acquisition whose handle is bare, or belongs to a {@link WorkScope}. */

@@ -3,7 +3,6 @@ package io.redislock.reactor.internal.work;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.util.Objects;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
@@ -15,6 +14,8 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
 import reactor.util.context.Context;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
 
 /**
  * One subscription to a {@link GuardedWorkOperator}. It acquires the lock, and takes a publisher through the
@@ -35,8 +36,6 @@ import reactor.util.context.Context;
  * a transaction, before the scope has made them wait for finishing work. The application's code never runs under it.
  */
 final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Scannable {
-
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
 
     private final CoreSubscriber<? super T> actual;
     private final Function<? super L, ? extends Publisher<? extends T>> work;
@@ -307,7 +306,8 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
     }
 
     static void logFailureAfterCancel(String key, Throwable failure) {
-        LOG.warn("The work under the lock " + WireText.shown(key) + " failed after its call was cancelled", failure);
+        LOCK_LOG.warn("The work under the lock " + WireText.shown(key) + " failed after its call was cancelled",
+                failure);
     }
 
     /** Accepts a lock that arrives even after a cancel, so that the lock is released. */

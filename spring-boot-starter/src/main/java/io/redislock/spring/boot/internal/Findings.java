@@ -14,7 +14,8 @@ import org.springframework.util.ClassUtils;
 /** Takes the findings about one {@link Locked} method, and logs, refuses or ignores each by its {@link Mistake}. */
 public final class Findings {
 
-    private static final AsyncLogger LOG = AsyncLogger.of(Locked.class);
+    /** The logger of {@code Locked}, for what concerns an annotated method. */
+    public static final AsyncLogger LOG = AsyncLogger.of(Locked.class);
 
     private final Method method;
     private final List<String> suppressedNames;

@@ -4,7 +4,6 @@ import io.lettuce.core.RedisException;
 import io.redislock.Outage;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.store.OutageReporter;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.FailedFeatureRetryBackoff;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
@@ -24,6 +23,8 @@ import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.util.context.ContextView;
 
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
+
 /**
  * Connects the locks, and has the instance that is in use at the moment.
  *
@@ -38,8 +39,6 @@ import reactor.util.context.ContextView;
  * <p>Starting and stopping block; everything else does not.
  */
 public final class LocksConnection {
-
-    private static final AsyncLogger LOG = AsyncLogger.of(ReactiveRedisLocks.class);
 
     private static final Duration FIRST_RETRY = Duration.ofMillis(500);
     private static final Duration LONGEST_RETRY = Duration.ofSeconds(10);

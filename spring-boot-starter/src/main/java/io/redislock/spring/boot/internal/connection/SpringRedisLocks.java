@@ -195,10 +195,9 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     /** For a context that failed before it could be stopped. */
     @Override
     public void destroy() {
-        Consumer<String> warn = key -> AsyncLogger.of(ReactiveRedisLocks.class).warn("The startup was aborted while "
-                + "the lock {} was held. Spring may already have closed beans that its work needs, such as a "
-                + "DataSource. Run such work in an ApplicationRunner, where the locks drain first",
-                WireText.shown(key));
+        Consumer<String> warn = key -> AsyncLogger.LOG.warn("The startup was aborted while the lock {} was held. "
+                + "Spring may already have closed beans that its work needs, such as a DataSource. Run such work in an "
+                + "ApplicationRunner, where the locks drain first", WireText.shown(key));
         connection.stop(isRunning() ? Context.of(LocalHolds.ON_WORK_TO_DRAIN, warn) : Context.empty());
     }
 

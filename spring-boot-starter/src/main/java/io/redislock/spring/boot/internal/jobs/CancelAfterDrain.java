@@ -1,7 +1,5 @@
 package io.redislock.spring.boot.internal.jobs;
 
-import io.redislock.reactor.internal.thread.AsyncLogger;
-import io.redislock.spring.boot.Locked;
 import java.time.Duration;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
@@ -13,13 +11,14 @@ import reactor.core.publisher.FluxOperator;
 import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 
+import static io.redislock.spring.boot.internal.Findings.LOG;
+
 /**
  * Lets the drain cover a job in any scope. Spring cancels a singleton's runs after it has stopped all beans, but those
  * of other beans as soon as the context begins to close. This operator delays such a cancel until the same moment.
  */
 final class CancelAfterDrain extends FluxOperator<Object, Object> {
 
-    private static final AsyncLogger LOG = AsyncLogger.of(Locked.class);
     private static final Duration CHECK_INTERVAL = Duration.ofMillis(50);
 
     private final JobEnvironment environment;

@@ -6,11 +6,9 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.composed.WaitBudget;
 import io.redislock.reactor.internal.holding.DrainHold;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.PerSubjectThrottle;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
-import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.internal.Findings;
 import io.redislock.spring.boot.internal.Mistake;
 import java.lang.reflect.Method;
@@ -30,6 +28,8 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
+import static io.redislock.spring.boot.internal.Findings.LOG;
+
 /**
  * Lets one instance run each tick of a cron job, and reports the outcome. The instances compete for a {@link Claim},
  * and the winner then takes the job's lock. A minimum hold on that lock could not do this, because it knows only how
@@ -45,7 +45,6 @@ public final class CronTicks {
     public record Terms(ReactiveRedisLocks locks, List<String> keys, LockOptions options) {
     }
 
-    private static final AsyncLogger LOG = AsyncLogger.of(Locked.class);
     /** A timer can fire before its tick if the clock has been set back, by this much or a tenth of the period. */
     private static final Duration EARLIEST = Duration.ofMinutes(1);
     private static final int EARLY_PART_OF_PERIOD = 10;

@@ -2,8 +2,6 @@ package io.redislock.spring.boot.internal.transaction;
 
 import io.redislock.LocalHold;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.EnclosingWork;
 import io.redislock.reactor.internal.work.LockProtectingWork;
@@ -18,12 +16,12 @@ import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
+
 /**
  * The timers that limit the waits at the end of a transaction. {@link GuardedTransaction} explains what follows each.
  */
 final class TransactionEndDeadline implements TransactionSynchronization {
-
-    private static final AsyncLogger LOG = AsyncLogger.of(ReactiveRedisLocks.class);
 
     /** A rollback that takes longer is queued behind a statement, which may wait for a row of the caller. */
     private static final Duration PROMPT_ROLLBACK = Duration.ofSeconds(1);

@@ -2,7 +2,6 @@ package io.redislock.spring.boot.internal.web;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EnclosingRequest;
@@ -22,6 +21,8 @@ import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
 import reactor.util.context.ContextView;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
 
 /**
  * The locked work of one HTTP request, which decides when a disconnect cancels that request.
@@ -47,7 +48,6 @@ final class RequestWork {
 
     /** How long new calls are admitted after the first work has ended without a client. */
     private static final Duration GRACE_PERIOD = Duration.ofSeconds(5);
-    private static final AsyncLogger LOG = AsyncLogger.of("io.redislock.reactor.RedisLock");
 
     private volatile boolean ended;
     @GuardedBy("this")
@@ -189,9 +189,9 @@ final class RequestWork {
         }
         unfinished.stream().filter(entry -> entry.awaited).map(entry -> entry.work)
                 .filter(work -> work.scope() == null || !work.scope().isRunningWithFinishOnCancel())
-                .findFirst().ifPresent(work -> LOG.warn("The work under the lock {} is cancelled, because its client "
-                        + "left {} ms ago. To let such work finish, raise the lock's expiry. To stop it as soon as "
-                        + "its client leaves, set stopOnCancel", WireText.shown(work.key()), left.limit.toMillis()));
+                .findFirst().ifPresent(work -> LOCK_LOG.warn("The work under the lock {} is cancelled, because its "
+                        + "client left {} ms ago. To let such work finish, raise the lock's expiry. To stop it as soon "
+                        + "as its client leaves, set stopOnCancel", WireText.shown(work.key()), left.limit.toMillis()));
         stopWaiting();
     }
 
