@@ -3,9 +3,8 @@ package io.redislock.reactor.internal.composed;
 import io.redislock.LockOptions;
 import io.redislock.internal.lease.LeaseClock;
 import io.redislock.reactor.internal.operator.Backoff;
+import io.redislock.reactor.internal.time.Durations;
 import java.time.Duration;
-import java.util.Collections;
-import java.util.List;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -59,13 +58,13 @@ public final class WaitBudget {
 
     Duration remainingWait() {
         LongSupplier elapsed = elapsedNanos;
-        Duration left = elapsed == null ? Duration.ZERO : totalWait(options).minusNanos(elapsed.getAsLong());
-        return left.isNegative() ? Duration.ZERO : left;
+        return elapsed == null ? Duration.ZERO
+                : Durations.max(totalWait(options).minusNanos(elapsed.getAsLong()), Duration.ZERO);
     }
 
     public static Duration totalWait(LockOptions options) {
-        return Collections.min(List.of(options.waitAtMost().orElse(ENDLESS_DURATION), Backoff.totalDelay(options),
-                ENDLESS_DURATION));
+        return Durations.min(options.waitAtMost().orElse(ENDLESS_DURATION),
+                Durations.min(Backoff.totalDelay(options), ENDLESS_DURATION));
     }
 
     public static LockOptions withEndlessWait(LockOptions options) {

@@ -2,11 +2,10 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
+import io.redislock.reactor.internal.time.Durations;
 import io.redislock.reactor.internal.time.HoldLimit;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import java.time.Duration;
-import java.util.Collections;
-import java.util.List;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
@@ -61,7 +60,7 @@ public final class CallTerms implements HoldLimit {
 
     @Override
     public Duration remaining() {
-        return Collections.max(List.of(limit.minus(elapsed()), Duration.ZERO));
+        return Durations.max(limit.minus(elapsed()), Duration.ZERO);
     }
 
     /** Returns the rest of the call's minimum hold. */

@@ -1,8 +1,7 @@
 package io.redislock.reactor.internal.holding;
 
+import io.redislock.reactor.internal.time.Durations;
 import java.time.Duration;
-import java.util.Collections;
-import java.util.List;
 import reactor.util.context.ContextView;
 
 /**
@@ -31,6 +30,6 @@ public record Drain(Duration timeout, Duration forStreams) {
     }
 
     private static Duration left(Duration budget, Duration spent, Duration limit) {
-        return Collections.min(List.of(limit, Collections.max(List.of(budget.minus(spent), SHORTEST))));
+        return Durations.min(limit, Durations.max(budget.minus(spent), SHORTEST));
     }
 }

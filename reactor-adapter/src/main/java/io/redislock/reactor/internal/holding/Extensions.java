@@ -15,10 +15,9 @@ import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.OutageReporter.CallKind;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.Unavailable;
+import io.redislock.reactor.internal.time.Durations;
 import io.redislock.reactor.internal.work.CallContext;
 import java.time.Duration;
-import java.util.Collections;
-import java.util.List;
 import java.util.Queue;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import java.util.function.Supplier;
@@ -88,13 +87,13 @@ final class Extensions {
         Duration longest = options.maxHold()
                 .filter(maxHold -> maxHold.compareTo(expiry) > 0 && !CallContext.of(acquisition).isForLeaderTerm())
                 .orElse(expiry);
-        return new Fencing(token, Collections.max(List.of(longest.multipliedBy(2), retention)));
+        return new Fencing(token, Durations.max(longest.multipliedBy(2), retention));
     }
 
     /** How long the key may live from now on, by its expiry or by an extension that was sent. */
     Duration keyMayLiveFor() {
         Duration extended = Duration.ofNanos(keyEndNanos - held.clock().nanoTime());
-        return Collections.max(List.of(extended, held.options().expiry()));
+        return Durations.max(extended, held.options().expiry());
     }
 
     /**

@@ -5,10 +5,10 @@ import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.Deadlines;
+import io.redislock.reactor.internal.time.Durations;
 import io.redislock.reactor.internal.time.HoldLimit;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
@@ -57,7 +57,7 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
         unset();
         Duration remaining = timeUntilExpiryOrMaxHold();
         for (HoldLimit limit : limits) {
-            remaining = Collections.min(List.of(remaining, timeUntil(limit)));
+            remaining = Durations.min(remaining, timeUntil(limit));
         }
         if (holderNoteDue || remaining.compareTo(HolderNoteWriter.MIN_HOLD_TIME) <= 0) {
             deadlines.set(this, held.options().expiry(), remaining);
@@ -85,7 +85,7 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
     }
 
     private static Duration timeUntil(HoldLimit limit) {
-        return Collections.max(List.of(limit.remaining(), Duration.ZERO));
+        return Durations.max(limit.remaining(), Duration.ZERO);
     }
 
     /** Dispose of the result when the limit's holder ends. */
@@ -140,14 +140,13 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
 
     /** Returns how long the key stays if it is left to expire instead of being deleted. */
     public Duration timeUntilKeyExpires() {
-        return Collections.max(List.of(remainingMinimumHold(), held.lease().validity().remaining(held.clock())));
+        return Durations.max(remainingMinimumHold(), held.lease().validity().remaining(held.clock()));
     }
 
     private Duration remainingMinimumHold() {
-        Duration rest = held.options().holdAtLeast().minus(countedHoldTime());
-        Duration own = rest.compareTo(holdAfter) > 0 ? rest : holdAfter;
+        Duration own = Durations.max(held.options().holdAtLeast().minus(countedHoldTime()), holdAfter);
         Supplier<Duration> ofEnded = holdOfEndedCalls;
-        return ofEnded == null ? own : Collections.max(List.of(own, ofEnded.get()));
+        return ofEnded == null ? own : Durations.max(own, ofEnded.get());
     }
 
     /**
@@ -155,13 +154,13 @@ public final class LeaseExpiryAndMaxHoldTimer extends Deadline {
      * hold. A writer's {@code holdAfter} begins again at the release, because its writes take effect only then.
      */
     synchronized Duration onCallEnded(LockOptions call, Duration heldFor) {
-        Duration hold = Collections.max(List.of(call.holdAtLeast().minus(heldFor), call.holdAfter()));
+        Duration hold = Durations.max(call.holdAtLeast().minus(heldFor), call.holdAfter());
         Supplier<Duration> earlier = holdOfEndedCalls;
         if (earlier == null || hold.compareTo(earlier.get()) > 0) {
             holdOfEndedCalls = held.clock().startCountdown(hold);
         }
         holdAfter = held.options().isReadLock() ? Duration.ZERO
-                : Collections.max(List.of(holdAfter, call.holdAfter()));
+                : Durations.max(holdAfter, call.holdAfter());
         return hold;
     }
 

@@ -4,6 +4,7 @@ import io.redislock.LockLoss;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.time.Durations;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
 import reactor.core.publisher.Mono;
@@ -91,8 +92,7 @@ final class OwnershipCheck {
     }
 
     private void growGap() {
-        Duration longer = gap.isZero() ? FIRST_GAP : gap.multipliedBy(2);
-        gap = longer.compareTo(longestGap) < 0 ? longer : longestGap;
+        gap = Durations.min(gap.isZero() ? FIRST_GAP : gap.multipliedBy(2), longestGap);
     }
 
     private long now() {

@@ -5,11 +5,10 @@ import io.redislock.internal.lease.RenewalSchedule;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.time.Deadline;
+import io.redislock.reactor.internal.time.Durations;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import java.lang.ref.WeakReference;
 import java.time.Duration;
-import java.util.Collections;
-import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
@@ -46,7 +45,7 @@ final class Renewal extends Deadline {
 
     void renewForOwner(Duration wanted) {
         usingWhen = null;
-        expiry = Collections.max(List.of(expiry, wanted));
+        expiry = Durations.max(expiry, wanted);
     }
 
     boolean isStopped() {

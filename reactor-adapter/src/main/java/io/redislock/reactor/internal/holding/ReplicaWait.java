@@ -7,9 +7,8 @@ import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.ReplicaWaitOutcome;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.Durations;
 import java.time.Duration;
-import java.util.Collections;
-import java.util.List;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -66,7 +65,7 @@ public record ReplicaWait(LockStore store, CallbackThreadChooser signals, OwnedK
         if (timeout.toMillis() <= 0) {
             return Mono.error(StoreFailure.outcomeUnknown(CONNECTION_LOST_MESSAGE, null));
         }
-        Duration positive = Collections.max(List.of(expiry, MIN_EXPIRY));
+        Duration positive = Durations.max(expiry, MIN_EXPIRY);
         return store.prolong(ownedKey.key(), ownedKey.value(), positive, fencing, timeout)
                 // The acquisition or extension has already run, so its caller must not get an error that says that the
                 // command had no effect.

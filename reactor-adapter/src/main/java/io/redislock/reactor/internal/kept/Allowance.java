@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.kept;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.reactor.internal.time.Durations;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.function.Supplier;
@@ -24,19 +25,19 @@ final class Allowance {
     }
 
     synchronized void raiseTo(Duration wanted) {
-        longest = max(longest, wanted);
+        longest = Durations.max(longest, wanted);
     }
 
     /** The time from now on does not count. Pauses that overlap do not add up. */
     synchronized void pauseFor(Duration length, TimeSource time) {
         Duration now = now(time);
-        Duration start = max(now, pausedUntil);
-        pausedUntil = max(start, now.plus(length));
+        Duration start = Durations.max(now, pausedUntil);
+        pausedUntil = Durations.max(start, now.plus(length));
         paused = paused.plus(pausedUntil.minus(start));
     }
 
     synchronized Supplier<Duration> startCountdown(TimeSource time) {
-        Duration start = max(now(time), pausedUntil).minus(paused);
+        Duration start = Durations.max(now(time), pausedUntil).minus(paused);
         return () -> remainingFrom(start, time);
     }
 
@@ -50,9 +51,5 @@ final class Allowance {
             clock = time.startCountdown(Duration.ZERO);
         }
         return clock.get().negated();
-    }
-
-    private static Duration max(Duration one, Duration other) {
-        return one.compareTo(other) >= 0 ? one : other;
     }
 }

@@ -1,10 +1,9 @@
 package io.redislock.reactor.internal.operator;
 
 import io.redislock.LockOptions;
+import io.redislock.reactor.internal.time.Durations;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
-import java.util.Collections;
-import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
@@ -27,7 +26,7 @@ public final class Backoff {
     public static Duration delay(TimeSource time, LockOptions options, long retry) {
         Recorder recorder = new Recorder();
         Retry backoff = time.withJitterSource(Retry.backoff(options.maxRetries(), options.retryDelay())
-                .maxBackoff(Collections.max(List.of(options.retryDelay(), options.maxRetryDelay())))
+                .maxBackoff(Durations.max(options.retryDelay(), options.maxRetryDelay()))
                 .jitter(options.jitter())
                 .scheduler(recorder));
         Flux.from(backoff.generateCompanion(Flux.just(new Counted(retry))))

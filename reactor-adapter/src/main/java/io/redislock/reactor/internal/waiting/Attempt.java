@@ -11,8 +11,8 @@ import io.redislock.reactor.internal.overload.QueuedCommand;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.OutageReporter.CallKind;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.Durations;
 import java.time.Duration;
-import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
@@ -103,7 +103,7 @@ final class Attempt extends QueuedCommand implements CoreSubscriber<Answer<Acqui
         }
         Duration sinceSent = Duration.ofNanos(entry.environment.nowNanos() - sent().atNanos);
         Duration left = holder == waiter ? sent().timeout.minus(sinceSent)
-                : holder.options.commandTimeout().minus(Collections.min(List.of(sinceSent, holder.timeWaited())));
+                : holder.options.commandTimeout().minus(Durations.min(sinceSent, holder.timeWaited()));
         new GrantAwaitingReplicas(holder, lease).awaitAcknowledgement(answer, left);
     }
 

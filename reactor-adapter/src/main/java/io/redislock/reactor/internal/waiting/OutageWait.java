@@ -4,11 +4,11 @@ import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.operator.Backoff;
 import io.redislock.reactor.internal.store.OutageReporter.CallKind;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.Durations;
 import io.redislock.reactor.internal.work.EnclosingLocks;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -50,8 +50,8 @@ final class OutageWait {
         StoreFailure reason = earlier != null && earlier.outcomeUnknown() && !latest.outcomeUnknown() ? earlier
                 : latest;
         failure = reason;
-        Duration silence = Collections.min(List.of(waiter.options.commandTimeout(),
-                Duration.ofNanos(environment.nowNanos() - joinedNanos)));
+        Duration silence = Durations.min(waiter.options.commandTimeout(),
+                Duration.ofNanos(environment.nowNanos() - joinedNanos));
         if (isOutage(latest) && mayWait(silence)) {
             environment.signals().outages().onFailure(CallKind.ATTEMPT, waiter.key().name(), latest);
             checkLater(reason);
@@ -71,8 +71,8 @@ final class OutageWait {
 
     private boolean mayWait(Duration silence) {
         Duration age = environment.signals().outages().ages().onFailure(waiter.key().name(), silence);
-        Duration limit = Collections.min(List.of(waiter.options.waitAtMost().orElse(Nanos.MAX_DURATION),
-                Backoff.totalDelay(waiter.options), timeOfOuterWork()));
+        Duration limit = Durations.min(waiter.options.waitAtMost().orElse(Nanos.MAX_DURATION),
+                Durations.min(Backoff.totalDelay(waiter.options), timeOfOuterWork()));
         return age.plus(CHECK_INTERVAL).compareTo(limit) < 0
                 && waiter.mayWait(environment.nowNanos() + CHECK_INTERVAL.toNanos())
                 && !environment.shutdown().mustRejectAcquisition(false);

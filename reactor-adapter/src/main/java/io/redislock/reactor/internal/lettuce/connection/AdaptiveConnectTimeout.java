@@ -1,8 +1,7 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
+import io.redislock.reactor.internal.time.Durations;
 import java.time.Duration;
-import java.util.Collections;
-import java.util.List;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Function;
@@ -87,17 +86,17 @@ final class AdaptiveConnectTimeout {
      * pause of the server raises only one.
      */
     void adaptToLatency(Duration handshake, Duration roundTrip) {
-        Duration needed = Collections.min(List.of(handshake, roundTrip.multipliedBy(HANDSHAKE_ROUND_TRIPS)));
+        Duration needed = Durations.min(handshake, roundTrip.multipliedBy(HANDSHAKE_ROUND_TRIPS));
         extraAttemptsLeft.set(handshake.minus(needed).compareTo(QUEUEING_DELAY) < 0 ? EXTRA_ATTEMPTS : 0);
         usualTimeout = clamp(needed.multipliedBy(2));
         extendedTimeout = clamp(usualTimeout.multipliedBy(EXTENSION_FACTOR));
     }
 
     private Duration clamp(Duration limit) {
-        return limit.compareTo(maxTimeout) > 0 ? maxTimeout : atLeastMinTimeout(limit);
+        return Durations.min(atLeastMinTimeout(limit), maxTimeout);
     }
 
     static Duration atLeastMinTimeout(Duration limit) {
-        return limit.compareTo(MIN_TIMEOUT) < 0 ? MIN_TIMEOUT : limit;
+        return Durations.max(limit, MIN_TIMEOUT);
     }
 }

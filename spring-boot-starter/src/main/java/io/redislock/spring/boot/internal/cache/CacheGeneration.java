@@ -2,11 +2,10 @@ package io.redislock.spring.boot.internal.cache;
 
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.internal.time.Durations;
 import io.redislock.reactor.internal.work.ExpectedLockDeletionMarker;
 import java.time.Duration;
-import java.util.Collections;
 import java.util.HexFormat;
-import java.util.List;
 import java.util.concurrent.ThreadLocalRandom;
 import reactor.core.publisher.Mono;
 
@@ -36,7 +35,7 @@ final class CacheGeneration {
     static Mono<Mono<Boolean>> watch(ReactiveRedisLocks locks, LockOptions options, String cacheName) {
         String key = key(cacheName);
         // The key outlasts the longest hold of a load's lock.
-        Duration expiry = Collections.min(List.of(options.maxHold().orElseThrow().plus(options.expiry()), MAX_EXPIRY));
+        Duration expiry = Durations.min(options.maxHold().orElseThrow().plus(options.expiry()), MAX_EXPIRY);
         // Only a value that looks like a generated owner value is ever deleted.
         String candidate = randomHex() + randomHex();
         Mono<String> query = locks.query(key);

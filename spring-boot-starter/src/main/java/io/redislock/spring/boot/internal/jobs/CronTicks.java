@@ -6,6 +6,7 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.composed.WaitBudget;
 import io.redislock.reactor.internal.holding.DrainHold;
+import io.redislock.reactor.internal.time.Durations;
 import io.redislock.reactor.internal.time.PerSubjectThrottle;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
@@ -14,7 +15,6 @@ import io.redislock.spring.boot.internal.Mistake;
 import java.lang.reflect.Method;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -152,7 +152,7 @@ public final class CronTicks {
     static Instant tickAt(JobSchedule schedule, Instant now) {
         Instant last = Objects.requireNonNullElse(schedule.tickUpTo(now), Instant.EPOCH);
         Instant next = schedule.tickAfter(now);
-        return next != null && Duration.between(now, next).compareTo(Collections.min(
-                List.of(EARLIEST, Duration.between(last, next).dividedBy(EARLY_PART_OF_PERIOD)))) < 0 ? next : last;
+        return next != null && Duration.between(now, next).compareTo(Durations.min(
+                EARLIEST, Duration.between(last, next).dividedBy(EARLY_PART_OF_PERIOD))) < 0 ? next : last;
     }
 }

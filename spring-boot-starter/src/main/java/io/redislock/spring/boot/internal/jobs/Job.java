@@ -1,12 +1,12 @@
 package io.redislock.spring.boot.internal.jobs;
 
 import io.redislock.LockOptions;
+import io.redislock.reactor.internal.time.Durations;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.internal.Findings;
 import io.redislock.spring.boot.internal.Mistake;
 import java.lang.reflect.Method;
 import java.time.Duration;
-import java.util.Collections;
 import java.util.List;
 
 /**
@@ -19,7 +19,7 @@ public record Job(Method method, Locked locked, JobSchedule schedule, List<Strin
         boolean mayBeEmpty, Findings findings) {
 
     Duration minimumHold() {
-        return Collections.max(List.of(options.holdAtLeast(), options.holdAfter()));
+        return Durations.max(options.holdAtLeast(), options.holdAfter());
     }
 
     /** Whether the options ask for one run for each tick. That also takes {@link JobSchedule#hasOnlyCrons}. */

@@ -1,10 +1,9 @@
 package io.redislock.spring.boot.internal.jobs;
 
+import io.redislock.reactor.internal.time.Durations;
 import io.redislock.spring.boot.internal.jobs.Claim.Status;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.Collections;
-import java.util.List;
 import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -28,8 +27,8 @@ final class TickTimes {
     TickTimes(Duration wait, Duration untilNextTick, BooleanSupplier stopping) {
         Instant now = Instant.now();
         this.nextTick = now.plus(untilNextTick);
-        this.endOfWait = now.plus(shorter(wait, untilNextTick));
-        this.endOfClaiming = now.plus(shorter(Collections.max(List.of(wait, SHORTEST_CLAIMING)), untilNextTick));
+        this.endOfWait = now.plus(Durations.min(wait, untilNextTick));
+        this.endOfClaiming = now.plus(Durations.min(Durations.max(wait, SHORTEST_CLAIMING), untilNextTick));
         this.stopping = stopping;
     }
 
@@ -42,7 +41,7 @@ final class TickTimes {
         if (endOfHeadStart != null || !isStopping()) {
             return false;
         }
-        endOfHeadStart = Instant.now().plus(shorter(HEAD_START, until(endOfClaiming).dividedBy(2)));
+        endOfHeadStart = Instant.now().plus(Durations.min(HEAD_START, until(endOfClaiming).dividedBy(2)));
         return true;
     }
 
@@ -79,10 +78,6 @@ final class TickTimes {
     }
 
     private static Duration until(Instant time) {
-        return Collections.max(List.of(Duration.between(Instant.now(), time), Duration.ZERO));
-    }
-
-    private static Duration shorter(Duration one, Duration other) {
-        return Collections.min(List.of(one, other));
+        return Durations.max(Duration.between(Instant.now(), time), Duration.ZERO);
     }
 }

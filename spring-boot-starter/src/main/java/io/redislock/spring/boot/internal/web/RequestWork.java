@@ -2,6 +2,7 @@ package io.redislock.spring.boot.internal.web;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.time.Durations;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EnclosingRequest;
@@ -9,7 +10,6 @@ import io.redislock.reactor.internal.work.EnclosingWork;
 import io.redislock.reactor.internal.work.FinishingWork;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
@@ -160,7 +160,7 @@ final class RequestWork {
             }
             if (left.grace == null && entry.awaited && !entry.nested && !isUnscopedWorkRunning()) {
                 left.grace = entry.work.time()
-                        .startCountdown(Collections.min(List.of(GRACE_PERIOD, left.limit.dividedBy(2))));
+                        .startCountdown(Durations.min(GRACE_PERIOD, left.limit.dividedBy(2)));
             }
         }
         cancelIfDue();
