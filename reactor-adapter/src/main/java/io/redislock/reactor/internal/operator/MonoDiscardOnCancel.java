@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.operator;
 
+import io.redislock.reactor.internal.thread.ChainedSubscriber;
 import java.util.Objects;
 import java.util.concurrent.Executor;
 import java.util.concurrent.RejectedExecutionException;
@@ -9,11 +10,9 @@ import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
 import reactor.core.Exceptions;
-import reactor.core.Scannable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
 import reactor.core.scheduler.Scheduler;
-import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
@@ -117,7 +116,7 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
         actual.onSubscribe(new Run<>(this, actual));
     }
 
-    private static final class Run<T> implements Subscription, CoreSubscriber<T>, Scannable {
+    private static final class Run<T> extends ChainedSubscriber<T> implements Subscription {
 
         private static final int CREATED = 0;
         private static final int RUNNING = 1;
@@ -130,7 +129,6 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
 
         private final Executor handOver;
         private final @Nullable Scheduler scheduler;
-        private final CoreSubscriber<? super T> actual;
         /** Dropped at the start, because the default limit on pending calls depends on their size. */
         private @Nullable Supplier<? extends Source<T>> sources;
         private volatile @Nullable Source<T> source;
@@ -138,10 +136,10 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
         private boolean hasResult;
 
         Run(MonoDiscardOnCancel<T> parent, CoreSubscriber<? super T> actual) {
+            super(actual);
             this.sources = parent.sources;
             this.handOver = parent.handOver;
             this.scheduler = parent.scheduler;
-            this.actual = actual;
         }
 
         @Override
@@ -199,17 +197,6 @@ public final class MonoDiscardOnCancel<T> extends Mono<T> {
             if (!hasResult) { // else its delivery, which may still be on its way, completes too
                 handOver.execute(() -> hop(() -> end(null), null));
             }
-        }
-
-        @Override
-        public Context currentContext() {
-            return actual.currentContext();
-        }
-
-        @Override
-        @SuppressWarnings("rawtypes")
-        public @Nullable Object scanUnsafe(Attr key) {
-            return key == Attr.ACTUAL ? actual : null;
         }
 
         private void deliver(T result) {

@@ -1,12 +1,10 @@
 package io.redislock.reactor.internal.operator;
 
+import io.redislock.reactor.internal.thread.ChainedSubscriber;
 import java.util.concurrent.Executor;
-import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
-import reactor.core.Scannable;
 import reactor.core.publisher.Mono;
-import reactor.util.context.Context;
 
 /**
  * Delivers the signal of a {@code Mono} through an executor, which may run it on the current thread. Unlike
@@ -28,14 +26,13 @@ public final class MonoLosslessPublishOn<T> extends Mono<T> {
         source.subscribe(new LosslessPublishOnSubscriber<>(actual, executor));
     }
 
-    private static final class LosslessPublishOnSubscriber<T> implements CoreSubscriber<T>, Scannable {
+    private static final class LosslessPublishOnSubscriber<T> extends ChainedSubscriber<T> {
 
-        private final CoreSubscriber<? super T> actual;
         private final Executor executor;
         private boolean hasValue;
 
         LosslessPublishOnSubscriber(CoreSubscriber<? super T> actual, Executor executor) {
-            this.actual = actual;
+            super(actual);
             this.executor = executor;
         }
 
@@ -63,17 +60,6 @@ public final class MonoLosslessPublishOn<T> extends Mono<T> {
             if (!hasValue) {
                 executor.execute(actual::onComplete);
             }
-        }
-
-        @Override
-        public Context currentContext() {
-            return actual.currentContext();
-        }
-
-        @Override
-        @SuppressWarnings("rawtypes")
-        public @Nullable Object scanUnsafe(Attr key) {
-            return key == Attr.ACTUAL ? actual : null;
         }
     }
 }

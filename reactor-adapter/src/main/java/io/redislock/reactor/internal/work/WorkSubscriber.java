@@ -3,13 +3,13 @@ package io.redislock.reactor.internal.work;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.thread.ChainedSubscriber;
 import java.util.Objects;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
-import reactor.core.Scannable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Operators;
@@ -35,9 +35,8 @@ import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
  * <p>The monitor also orders the start of the work and a cancel, which could otherwise release the outer locks, or end
  * a transaction, before the scope has made them wait for finishing work. The application's code never runs under it.
  */
-final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Scannable {
+final class WorkSubscriber<L, T> extends ChainedSubscriber<T> implements Subscription {
 
-    private final CoreSubscriber<? super T> actual;
     private final Function<? super L, ? extends Publisher<? extends T>> work;
     private final boolean singleValued;
     /** Whether the work has one result. So has a suspending method, although its value does not end its work. */
@@ -75,7 +74,7 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
      */
     WorkSubscriber(CoreSubscriber<? super T> actual, Function<? super L, ? extends Publisher<? extends T>> work,
             boolean singleValued, LockOptions options) {
-        this.actual = new ThreadLocalRestoringSubscriber<>(actual);
+        super(new ThreadLocalRestoringSubscriber<>(actual));
         this.work = work;
         this.singleValued = singleValued;
         this.singleResult = singleValued || CallContext.hasSingleResult(actual.currentContext());
@@ -228,17 +227,6 @@ final class WorkSubscriber<L, T> implements CoreSubscriber<T>, Subscription, Sca
         if (!outcomeSettled && trySettleOutcome(null, null)) {
             requireProtocol().end(WorkEnd.ON_THIS_THREAD);
         }
-    }
-
-    @Override
-    public Context currentContext() {
-        return actual.currentContext();
-    }
-
-    @Override
-    @SuppressWarnings("rawtypes")
-    public @Nullable Object scanUnsafe(Attr key) {
-        return key == Attr.ACTUAL ? actual : null;
     }
 
     private synchronized boolean trySettleOutcome(@Nullable T result, @Nullable Throwable failure) {

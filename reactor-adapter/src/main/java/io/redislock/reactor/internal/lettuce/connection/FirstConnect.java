@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.reactor.internal.thread.ChainedSubscriber;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.List;
@@ -133,13 +134,12 @@ public final class FirstConnect {
         }
     }
 
-    private final class StepSubscriber<T> implements CoreSubscriber<T> {
+    private final class StepSubscriber<T> extends ChainedSubscriber<T> {
 
-        private final CoreSubscriber<? super T> actual;
         private final Consumer<? super T> closing;
 
         StepSubscriber(CoreSubscriber<? super T> actual, Consumer<? super T> closing) {
-            this.actual = actual;
+            super(actual);
             this.closing = closing;
         }
 
@@ -165,11 +165,6 @@ public final class FirstConnect {
         @Override
         public void onComplete() {
             guard(actual::onComplete);
-        }
-
-        @Override
-        public Context currentContext() {
-            return actual.currentContext();
         }
     }
 }

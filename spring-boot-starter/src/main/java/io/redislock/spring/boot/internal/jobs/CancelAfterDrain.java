@@ -1,15 +1,14 @@
 package io.redislock.spring.boot.internal.jobs;
 
+import io.redislock.reactor.internal.thread.ChainedSubscriber;
 import java.time.Duration;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
 import reactor.core.CoreSubscriber;
-import reactor.core.Scannable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.FluxOperator;
 import reactor.core.publisher.Mono;
-import reactor.util.context.Context;
 
 import static io.redislock.spring.boot.internal.Findings.LOG;
 
@@ -33,20 +32,19 @@ final class CancelAfterDrain extends FluxOperator<Object, Object> {
         source.subscribe(new Run(scheduler));
     }
 
-    private final class Run implements CoreSubscriber<Object>, Subscription, Scannable {
+    private final class Run extends ChainedSubscriber<Object> implements Subscription {
 
-        private final CoreSubscriber<? super Object> scheduler;
         private volatile @Nullable Subscription upstream;
         private volatile boolean cancelled;
 
         Run(CoreSubscriber<? super Object> scheduler) {
-            this.scheduler = scheduler;
+            super(scheduler);
         }
 
         @Override
         public void onSubscribe(Subscription subscription) {
             upstream = subscription;
-            scheduler.onSubscribe(this);
+            actual.onSubscribe(this);
         }
 
         @Override
@@ -70,7 +68,7 @@ final class CancelAfterDrain extends FluxOperator<Object, Object> {
         @Override
         public void onNext(Object value) {
             if (!cancelled) {
-                scheduler.onNext(value);
+                actual.onNext(value);
             }
         }
 
@@ -79,26 +77,21 @@ final class CancelAfterDrain extends FluxOperator<Object, Object> {
             if (cancelled) {
                 LOG.warn("A scheduled job has failed after Spring had cancelled it", failure);
             } else {
-                scheduler.onError(failure);
+                actual.onError(failure);
             }
         }
 
         @Override
         public void onComplete() {
             if (!cancelled) {
-                scheduler.onComplete();
+                actual.onComplete();
             }
-        }
-
-        @Override
-        public Context currentContext() {
-            return scheduler.currentContext();
         }
 
         @Override
         @SuppressWarnings("rawtypes")
         public @Nullable Object scanUnsafe(Attr key) {
-            return key == Attr.ACTUAL ? scheduler : key == Attr.PARENT ? upstream : null;
+            return key == Attr.PARENT ? upstream : super.scanUnsafe(key);
         }
     }
 }
