@@ -18,7 +18,6 @@ import io.redislock.reactor.internal.holding.DrainHold;
 import io.redislock.reactor.internal.holding.HolderNoteWriter;
 import io.redislock.reactor.internal.holding.LeaseServices;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
-import io.redislock.reactor.internal.holding.WorkCancelledByCloseWarning;
 import io.redislock.reactor.internal.inspection.InspectCall;
 import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
@@ -105,16 +104,10 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         table.watch(leases);
     }
 
-    /** For tests, on any store and by any clock. */
-    DefaultReactiveRedisLocks(LockStore store, LeaseClock clock, LockOptions defaults, LockListener... listeners) {
-        this(store, new OwnerTokens(new SecureRandom()), clock, null,
-                new LocksSettings("", defaults, List.of(listeners)));
-    }
-
     /** {@code InMemoryLocks}, in test-locks, calls this by reflection. */
     DefaultReactiveRedisLocks(LockStore store, LeaseClock clock, @Nullable Scheduler scheduler, LockOptions defaults) {
         this(store, new OwnerTokens(new SecureRandom()), clock, scheduler,
-                new LocksSettings("", defaults, List.of(), scheduler));
+                LocksSettings.inMemory(defaults, List.of(), scheduler));
     }
 
     @Override
@@ -218,9 +211,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     /** Ends what the present phase of closing no longer allows. The last phase cancels the running work. */
     private void dismiss(Drain drain) {
         if (closing.isClosed()) {
-            WorkCancelledByCloseWarning unfinished = new WorkCancelledByCloseWarning();
-            table.inspect(unfinished::countIfFinishOnCancel, (first, callers) -> { });
-            unfinished.logIfAnyCounted(drain.timeout());
+            holds.warnOfUnfinishedWork(drain);
         } else {
             holds.onStartOfDrain(drain);
         }

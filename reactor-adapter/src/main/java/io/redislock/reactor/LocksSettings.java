@@ -38,12 +38,8 @@ record LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> 
         }
     }
 
-    LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> listeners) {
-        this(keyPrefix, defaults, listeners, null);
-    }
-
-    LocksSettings(String keyPrefix, LockOptions defaults, List<LockListener> listeners, @Nullable Scheduler scheduler) {
-        this(keyPrefix, defaults, listeners, scheduler, DEFAULT_FENCING_RETENTION, Duration.ZERO, false,
+    static LocksSettings inMemory(LockOptions defaults, List<LockListener> listeners, @Nullable Scheduler scheduler) {
+        return new LocksSettings("", defaults, listeners, scheduler, DEFAULT_FENCING_RETENTION, Duration.ZERO, false,
                 DEFAULT_CLOSE_TIMEOUT, null, "in-memory");
     }
 }

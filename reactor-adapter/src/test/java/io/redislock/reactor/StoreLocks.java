@@ -6,6 +6,7 @@ import io.redislock.internal.lease.LeaseClock;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.reactor.internal.store.LockStore;
 import java.security.SecureRandom;
+import java.util.List;
 import java.util.function.Consumer;
 
 /** Locks on any store and clock, for tests outside this package. */
@@ -16,7 +17,8 @@ public final class StoreLocks {
 
     public static ReactiveRedisLocks on(LockStore store, LeaseClock clock, LockOptions defaults,
             LockListener... listeners) {
-        return new DefaultReactiveRedisLocks(store, clock, defaults, listeners);
+        return new DefaultReactiveRedisLocks(store, new OwnerTokens(new SecureRandom()), clock, null,
+                LocksSettings.inMemory(defaults, List.of(listeners), null));
     }
 
     public static ReactiveRedisLocks on(LockStore store, LeaseClock clock,

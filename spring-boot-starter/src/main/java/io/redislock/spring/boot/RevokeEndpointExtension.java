@@ -3,12 +3,15 @@ package io.redislock.spring.boot;
 import io.redislock.LocalHold;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.reactor.internal.inspection.TimeUntilFreeAfterRevoke;
+import io.redislock.reactor.internal.inspection.LocalHolds;
 import java.security.Principal;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Consumer;
 import org.springframework.boot.actuate.endpoint.InvalidEndpointRequestException;
 import org.springframework.boot.actuate.endpoint.SecurityContext;
 import org.springframework.boot.actuate.endpoint.annotation.DeleteOperation;
@@ -42,11 +45,11 @@ record RevokeEndpointExtension(ReactiveRedisLocks locks) {
         Principal user = security.getPrincipal();
         LOG.warn("Revoking the lock " + WireText.shown(key) + " was requested through Actuator by "
                 + (user == null ? "an anonymous user" : WireText.shown(String.valueOf(user.getName()))));
-        TimeUntilFreeAfterRevoke revokedKeyTime = new TimeUntilFreeAfterRevoke();
+        List<Duration> expiries = new CopyOnWriteArrayList<>();
         try {
             return locks.revoke(key)
-                    .contextWrite(context -> context.put(TimeUntilFreeAfterRevoke.class, revokedKeyTime))
-                    .flatMap(revoked -> revoked ? Mono.just(buildRevokedResponse(key, revokedKeyTime))
+                    .contextWrite(context -> context.put(LocalHolds.ON_REVOKED, (Consumer<Duration>) expiries::add))
+                    .flatMap(revoked -> revoked ? Mono.just(buildRevokedResponse(key, expiries))
                             : buildNotRevokedResponseWithHolders(key));
         } catch (IllegalArgumentException badKey) {
             throw new InvalidEndpointRequestException("Not the key of a lock", "Not the key of a lock", badKey);
@@ -62,12 +65,13 @@ record RevokeEndpointExtension(ReactiveRedisLocks locks) {
      * <li>Otherwise, {@code freeIn} gives the time until the key is free, if that time is known.
      * </ul>
      */
-    private Map<String, Object> buildRevokedResponse(String key, TimeUntilFreeAfterRevoke revokedKeyTime) {
+    private Map<String, Object> buildRevokedResponse(String key, List<Duration> expiries) {
         return locks.holds().stream().filter(held -> held.revoked() && held.key().equals(key))
                 .map(LocalHold::waitsFor).max(Comparator.naturalOrder())
                 .filter(stage -> stage != LocalHold.Stage.WORK)
                 .map(stage -> buildResponseBodyWithField(true, "waitsFor", stage))
-                .or(() -> revokedKeyTime.timeUntilFree().map(time -> buildResponseBodyWithField(true, "freeIn", time)))
+                .or(() -> expiries.stream().max(Comparator.naturalOrder())
+                        .map(time -> buildResponseBodyWithField(true, "freeIn", time)))
                 .orElse(Map.of("revoked", true));
     }
 

@@ -81,7 +81,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         return hasOpenHolderMatching(Holder::hasRunningWork);
     }
 
-    boolean hasFinishOnCancelWork() {
+    public boolean hasFinishOnCancelWork() {
         return openHolders().stream().map(holder -> holder.work)
                 .anyMatch(work -> work != null && work.isRunningWithFinishOnCancel());
     }

@@ -30,6 +30,14 @@ public final class LocalHolds {
      */
     public static final String ON_WORK_TO_DRAIN = LocalHolds.class.getName() + ".onWorkToDrain";
 
+    /**
+     * The key under which a caller of {@code revoke} may put a {@code Consumer<Duration>} into its context. For each
+     * revoked lease, it gets the time until that expires in Redis, unless it is renewed or deleted first. The caller
+     * cannot look that up afterwards, because this process may already have forgotten the lease, and {@code revoke}
+     * does not wait for Redis to be updated.
+     */
+    public static final String ON_REVOKED = LocalHolds.class.getName() + ".onRevoked";
+
     private final LockTable table;
 
     /** A {@link HoldAgeListener} may refer to this function only weakly, so this field keeps it reachable. */
@@ -61,10 +69,28 @@ public final class LocalHolds {
         awaited.forEach(held -> held.holders().stopAwaitingDroppedHandles(held.signals().time()));
         awaited.stream().max(Comparator.comparing(HeldLease::heldDuration)).ifPresent(oldest ->
                 LOG.info("Closing waits up to {} ms for the work under the lock {}{}{}", drain.timeout().toMillis(),
-                        WireText.shown(oldest.key()),
-                        awaited.size() == 1 ? "" : " and " + (awaited.size() - 1) + " more",
+                        WireText.shown(oldest.key()), andOthers(awaited),
                         drain.forStreams().equals(drain.timeout()) ? "" : ". A stream gets only "
                                 + drain.forStreams().toMillis() + " ms, unless you set the drain timeout"));
+    }
+
+    /**
+     * Call this just before closing cancels the remaining work. Users expect work with {@code finishOnCancel} to
+     * finish, but closing cancels that too.
+     */
+    public void warnOfUnfinishedWork(Drain drain) {
+        List<HeldLease> unfinished = heldLeases().filter(held -> held.holders().hasFinishOnCancelWork()).toList();
+        if (!unfinished.isEmpty()) {
+            LOG.warn("Closing cancels work with finishOnCancel under the lock {}{}, because the drain timeout of {} ms "
+                            + "is over. To let such work finish, raise the builder's drainTimeout, or "
+                            + "redislock.drain-timeout in Spring Boot",
+                    WireText.shown(unfinished.get(unfinished.size() - 1).key()), andOthers(unfinished),
+                    drain.timeout().toMillis());
+        }
+    }
+
+    private static String andOthers(List<HeldLease> leases) {
+        return leases.size() == 1 ? "" : " and " + (leases.size() - 1) + " more";
     }
 
     /** Does nothing and returns false while the drain waits for other work, which may in turn wait for a stream. */
@@ -82,8 +108,8 @@ public final class LocalHolds {
         for (HeldLease held : table.holders(key)) {
             if (held.revoke()) {
                 anyRevoked = true;
-                caller.<TimeUntilFreeAfterRevoke>getOrEmpty(TimeUntilFreeAfterRevoke.class)
-                        .ifPresent(result -> result.onLeaseRevoked(held.time().timeUntilKeyExpires()));
+                caller.<Consumer<Duration>>getOrEmpty(ON_REVOKED)
+                        .ifPresent(consumer -> consumer.accept(held.time().timeUntilKeyExpires()));
             }
         }
         return anyRevoked;
