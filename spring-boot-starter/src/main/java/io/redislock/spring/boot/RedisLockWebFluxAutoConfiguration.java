@@ -1,7 +1,7 @@
 package io.redislock.spring.boot;
 
 import io.redislock.spring.boot.internal.web.InnermostFilter;
-import io.redislock.spring.boot.internal.web.RequestWorkHandler;
+import io.redislock.spring.boot.internal.web.RequestSubscriber;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnMissingBean;
@@ -32,7 +32,7 @@ public class RedisLockWebFluxAutoConfiguration {
 
     @Bean(defaultCandidate = false)
     HttpHandlerDecoratorFactory redisLockRequestWork() {
-        return RequestWorkHandler::new;
+        return RequestSubscriber::decorate;
     }
 
     @Bean(defaultCandidate = false)

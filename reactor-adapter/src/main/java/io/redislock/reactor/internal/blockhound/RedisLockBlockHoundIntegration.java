@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.blockhound;
 
 import io.redislock.reactor.internal.thread.OnDemandThreadScheduler;
+import java.lang.StackWalker.StackFrame;
 import java.util.List;
 import reactor.blockhound.BlockHound;
 import reactor.blockhound.integration.BlockHoundIntegration;
@@ -17,8 +18,8 @@ public final class RedisLockBlockHoundIntegration implements BlockHoundIntegrati
 
     @Override
     public void applyTo(BlockHound.Builder builder) {
-        builder.addDynamicThreadPredicate(MovedCodePredicate::isOverflowThread)
-                .nonBlockingThreadPredicate(others -> others.or(new MovedCodePredicate()));
+        builder.addDynamicThreadPredicate(RedisLockBlockHoundIntegration::isOverflowThread)
+                .nonBlockingThreadPredicate(others -> others.or(RedisLockBlockHoundIntegration::runsMovedCode));
         // These methods take the lock on the queue of the JDK's scheduled executor. None of them runs a task, so the
         // exemption cannot hide a blocking call in a task.
         List.of("schedule", "cancel", "endIfIdle")
@@ -29,5 +30,26 @@ public final class RedisLockBlockHoundIntegration implements BlockHoundIntegrati
                 .allowBlockingCallsInside("io.lettuce.core.internal.AbstractInvocationHandler$MethodTranslator", "of")
                 .allowBlockingCallsInside("io.lettuce.core.resource.DefaultEventLoopGroupProvider", "release")
                 .allowBlockingCallsInside("io.netty.buffer.AdaptivePoolingAllocator", "allocate");
+    }
+
+    private static boolean isOverflowThread(Thread thread) {
+        return thread.getName().startsWith("redislock-overflow");
+    }
+
+    /**
+     * Tells BlockHound, at each blocking call of an overflow thread, whether it comes from code that has left an event
+     * loop for more processors. Waiting for an in-process lock does not count, because on that one loop, the code would
+     * not have contended with itself.
+     */
+    private static boolean runsMovedCode(Thread current) {
+        return isOverflowThread(current) && StackWalker.getInstance().walk(frames -> frames
+                .map(StackFrame::getClassName)
+                .takeWhile(type -> !isLock(type))
+                .anyMatch("io.redislock.reactor.internal.thread.ProcessorDemand"::equals));
+    }
+
+    private static boolean isLock(String type) {
+        return type.startsWith("java.util.concurrent.locks.Reentrant")
+                || type.startsWith("java.util.concurrent.locks.StampedLock");
     }
 }

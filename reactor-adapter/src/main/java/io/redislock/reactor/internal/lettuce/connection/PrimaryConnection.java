@@ -396,7 +396,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         StatefulRedisConnection<String, String> connection = old.outbox().connection();
         if (connection != null) {
             connection.removeListener(this);
-            AbruptClose.close(connection);
+            RedisEndpointConnector.closeAbruptly(connection);
         }
         old.outbox().giveUp();
         old.signalEnded();
@@ -519,7 +519,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
             session.signalEnded();
             Tracking told = tracking;
             return Mono.when(endOfWatch, told == null ? Mono.empty() : told.fallback().close(),
-                    last == null ? Mono.empty() : owesReplies ? AbruptClose.close(last)
+                    last == null ? Mono.empty() : owesReplies ? RedisEndpointConnector.closeAbruptly(last)
                             : RedisEndpointConnector.closeConnection(last));
         }).doOnTerminate(() -> {
             sendParked(); // they fail

@@ -120,7 +120,7 @@ final class Tracking implements PushListener {
         return Mono.defer(() -> LettuceReactiveApiShim.commandsOf(connection)
                 .clientTracking(TrackingArgs.Builder.enabled().noloop()))
                 .doOnError(StoreCommand::isOrWrapsError, onError)
-                .doOnError(failure -> WriteProbe.isInconclusiveError(failure) && !refusedBefore.getAndSet(true),
+                .doOnError(failure -> ServerProbe.isInconclusiveError(failure) && !refusedBefore.getAndSet(true),
                         refusal -> fallBack(refusal.getMessage()
                                 + (RedisErrorKind.of(refusal) == RedisErrorKind.DENIED
                                         ? ". Grant +client|tracking" : ""),

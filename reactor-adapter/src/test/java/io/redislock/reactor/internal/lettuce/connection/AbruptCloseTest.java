@@ -45,7 +45,7 @@ class AbruptCloseTest {
             try {
                 StatefulRedisConnection<String, String> connection = client.connect();
 
-                AbruptClose.close(connection);
+                RedisEndpointConnector.closeAbruptly(connection);
 
                 assertThatThrownBy(() -> requests.get(Await.PATIENCE.toSeconds(), SECONDS))
                         .hasRootCauseInstanceOf(SocketException.class).hasMessageContaining("reset");

@@ -3,11 +3,12 @@ package io.redislock.spring.boot.internal.coroutine;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.function.UnaryOperator;
-
 import kotlin.Unit;
 import kotlin.coroutines.Continuation;
 import kotlin.coroutines.CoroutineContext;
 import kotlin.coroutines.EmptyCoroutineContext;
+import kotlinx.coroutines.CoroutineDispatcher;
+import kotlinx.coroutines.JobKt;
 import kotlinx.coroutines.channels.BufferOverflow;
 import kotlinx.coroutines.flow.Flow;
 import kotlinx.coroutines.flow.FlowCollector;
@@ -30,12 +31,28 @@ import reactor.util.context.ContextView;
 public record ConditionallyDecoratedFlow(Flow<?> original, Flow<?> decorated, Predicate<ContextView> condition,
         CoroutineContext upstreamContext) implements FusibleFlow<Object> {
 
+    /**
+     * Like {@code Dispatchers.Unconfined}, but resumes a cancelled coroutine before the cancel returns. That dispatcher
+     * would queue it behind a canceller that is unconfined too, so a coroutine that only relays a flow would delay the
+     * cancel until its consumer has gone on.
+     */
+    private static final CoroutineDispatcher PROMPT_CANCEL = new CoroutineDispatcher() {
+        @Override
+        public boolean isDispatchNeeded(CoroutineContext context) {
+            return !JobKt.isActive(context);
+        }
+
+        @Override
+        public void dispatch(CoroutineContext context, Runnable resumption) {
+            resumption.run();
+        }
+    };
+
     public static Object of(
             Object flow, Predicate<ContextView> condition, Function<Publisher<Object>, Flux<Object>> operator) {
         Flow<?> original = (Flow<?>) flow;
         Flux<Object> decorated =
-                Flux.defer(() ->
-                        operator.apply(FlowFluxConverter.toFlux(() -> original, PromptCancelDispatcher.INSTANCE)));
+                Flux.defer(() -> operator.apply(FlowFluxConverter.toFlux(() -> original, PROMPT_CANCEL)));
         return new ConditionallyDecoratedFlow(original,
                 FlowFluxConverter.restoreNulls(FlowFluxConverter.toFlowCancelledAtOnce(decorated)), condition,
                 EmptyCoroutineContext.INSTANCE);

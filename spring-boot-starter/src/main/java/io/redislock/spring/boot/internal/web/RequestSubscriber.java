@@ -6,16 +6,18 @@ import io.redislock.reactor.internal.work.EnclosingRequest;
 import java.util.concurrent.Executor;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscription;
+import org.springframework.http.server.reactive.HttpHandler;
 import org.springframework.http.server.reactive.ServerHttpRequest;
 import org.springframework.http.server.reactive.ServerHttpResponse;
 import org.springframework.web.server.ServerWebExchange;
 import reactor.core.CoreSubscriber;
 import reactor.core.publisher.Mono;
+import reactor.core.publisher.MonoOperator;
 import reactor.core.publisher.Operators;
 import reactor.util.context.Context;
 
 /** Stands between the server and the handling of one request. Every request has one, so it must stay small. */
-final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, EnclosingRequest.Provider {
+public final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, EnclosingRequest.Provider {
 
     private final CoreSubscriber<? super Void> server;
     private final ServerHttpRequest request;
@@ -37,6 +39,21 @@ final class RequestSubscriber implements CoreSubscriber<Void>, Subscription, Enc
         this.request = request;
         this.response = response;
         this.context = server.currentContext().put(EnclosingRequest.Provider.class, this);
+    }
+
+    /**
+     * Gives each request of the handler its subscriber. A {@code WebFilter} would not do, because exception handlers
+     * and form data bypass the filters.
+     */
+    public static HttpHandler decorate(HttpHandler handler) {
+        return (request, response) -> new MonoOperator<Void, Void>(handler.handle(request, response)) {
+            @Override
+            public void subscribe(CoreSubscriber<? super Void> server) {
+                RequestSubscriber subscriber = new RequestSubscriber(server, request, response);
+                response.beforeCommit(subscriber::onCommit);
+                source.subscribe(subscriber);
+            }
+        };
     }
 
     @Override
