@@ -2,12 +2,13 @@ package io.redislock.reactor.internal.holding;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
+
+import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
 
 /**
  * Logs a warning that a single cause can trigger for hundreds of locks. The first key is logged as a warning at once.
@@ -18,7 +19,6 @@ final class AggregatedWarning {
     private static final Duration SUMMARY_INTERVAL = Duration.ofSeconds(10);
 
     private final TimeSource clock;
-    private final AsyncLogger log;
     private final String singleFormat;
     private final String summaryFormat;
     private final Disposable.Swap timer = Disposables.swap();
@@ -30,9 +30,8 @@ final class AggregatedWarning {
     private @Nullable String lastKey;
 
     /** The first format has a placeholder for a key, and the second for the number of locks and the last key. */
-    AggregatedWarning(TimeSource clock, AsyncLogger log, String singleFormat, String summaryFormat) {
+    AggregatedWarning(TimeSource clock, String singleFormat, String summaryFormat) {
         this.clock = clock;
-        this.log = log;
         this.singleFormat = singleFormat;
         this.summaryFormat = summaryFormat;
     }
@@ -41,9 +40,9 @@ final class AggregatedWarning {
         lastKey = WireText.shown(key);
         if (aggregating) {
             suppressedCount++;
-            log.debug(singleFormat, lastKey);
+            LOCK_LOG.debug(singleFormat, lastKey);
         } else {
-            log.warn(singleFormat, lastKey);
+            LOCK_LOG.warn(singleFormat, lastKey);
             startSummaryInterval();
         }
     }
@@ -61,9 +60,9 @@ final class AggregatedWarning {
             return;
         }
         if (suppressedCount == 1) {
-            log.warn(singleFormat, lastKey);
+            LOCK_LOG.warn(singleFormat, lastKey);
         } else {
-            log.warn(summaryFormat, suppressedCount, lastKey);
+            LOCK_LOG.warn(summaryFormat, suppressedCount, lastKey);
         }
         startSummaryInterval();
     }

@@ -17,8 +17,6 @@ import java.util.stream.Stream;
 import reactor.core.CoreSubscriber;
 import reactor.util.context.ContextView;
 
-import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
-
 /**
  * Sends attempts, and holds the collaborators that all leases use. A {@link HeldLease} refers to this one object
  * instead of to each collaborator, which keeps the lease small.
@@ -61,7 +59,7 @@ public final class LeaseServices {
         this.releaseSender = new ReleaseSender(store, batcher, clock, shutdown, signals, events::onReleaseReply,
                 events::changed, throttle, replay);
         this.evictor = new CacheEvictionLoadLockDeleter(store, signals.outages(), events::changed, shutdown);
-        this.unconfirmedReleaseWarning = new AggregatedWarning(clock, LOCK_LOG,
+        this.unconfirmedReleaseWarning = new AggregatedWarning(clock,
                 "The release of the lock {} was not confirmed in time",
                 "The releases of {} more locks were not confirmed in time, the last being {}");
     }

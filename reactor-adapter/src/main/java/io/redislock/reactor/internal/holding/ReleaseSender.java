@@ -121,7 +121,7 @@ public final class ReleaseSender {
         this.onGivenUp = onGivenUp;
         this.replay = replay;
         this.throttle = throttle;
-        this.givenUpWarning = new AggregatedWarning(clock, LOCK_LOG,
+        this.givenUpWarning = new AggregatedWarning(clock,
                 "The lock {} could not be released and is left to its expiry",
                 "{} more locks could not be released and are left to their expiry, the last being {}");
     }

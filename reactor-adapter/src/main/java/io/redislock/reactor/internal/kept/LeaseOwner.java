@@ -37,12 +37,9 @@ public final class LeaseOwner {
     private final Map<Id, KeptKey> keys = new HashMap<>();
     private volatile boolean ended;
 
-    private LeaseOwner(@Nullable KeepingResponse response) {
+    /** @param response {@code null} for a transaction */
+    public LeaseOwner(@Nullable KeepingResponse response) {
         this.response = response;
-    }
-
-    public static LeaseOwner of(KeepingResponse response) {
-        return new LeaseOwner(response);
     }
 
     /** @param timeout what is left of the one that the transaction declares, or zero */

@@ -3,31 +3,22 @@ package io.redislock.reactor.internal.usingwhen;
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.reactor.RedisLock;
-import io.redislock.reactor.internal.composed.CompositeLock;
 import io.redislock.reactor.internal.work.LockProtectingWork;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.stream.Stream;
 import reactor.core.publisher.Mono;
 
 /**
  * Watches all locks that a {@code RedisLock.usingWhen} held when its work began, so that the loss of any of them
  * cancels the work. A release is not a loss, so the work may release some of the locks early.
+ *
+ * @param handle the lock that the acquisition has emitted, which may be the application's own wrapper
+ * @param otherLocks the other locks that it has acquired and not released, including any inside such a wrapper
+ * @param allLocks stands for the handle and the other locks together
  */
 record UsingWhenLockLossGuard(RedisLock handle, List<RedisLock> otherLocks, RedisLock allLocks, boolean finishOnCancel,
         boolean stopOnCancel, UsingWhenLocksToRelease locksToRelease) implements LockProtectingWork {
-
-    /**
-     * @param handle the lock that the acquisition has emitted, which may be the application's own wrapper
-     * @param otherLocks the other locks that it has acquired and not released, including any inside such a wrapper
-     */
-    UsingWhenLockLossGuard(RedisLock handle, List<RedisLock> otherLocks, boolean finishOnCancel,
-            boolean stopOnCancel, UsingWhenLocksToRelease locksToRelease) {
-        this(handle, otherLocks, otherLocks.isEmpty() ? handle
-                : new CompositeLock(List.of(), Stream.concat(Stream.of(handle), otherLocks.stream()).toList()),
-                finishOnCancel, stopOnCancel, locksToRelease);
-    }
 
     void requireHeld() {
         if (!isAcquired()) {

@@ -15,6 +15,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
@@ -216,7 +217,9 @@ public final class UsingWhenLocksToRelease {
                 }
             }
         }
-        return new UsingWhenLockLossGuard(emitted, others, finishOnCancel, stopOnCancel, this);
+        RedisLock all = others.isEmpty() ? emitted
+                : new CompositeLock(List.of(), Stream.concat(Stream.of(emitted), others.stream()).toList());
+        return new UsingWhenLockLossGuard(emitted, others, all, finishOnCancel, stopOnCancel, this);
     }
 
     /** If the result is true, the caller must release {@code emitted} itself. Otherwise nothing has changed. */

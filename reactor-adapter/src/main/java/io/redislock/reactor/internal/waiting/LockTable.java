@@ -14,9 +14,11 @@ import io.redislock.reactor.internal.queue.CrossProcessQueueManager;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.PerSubjectThrottle;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EnclosingLocks;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -44,8 +46,11 @@ public final class LockTable implements KeyWatcher, LocalWaitersLeaseListener {
 
     public LockTable(LockStore store, TimeSource clock, ShutdownPhaseTracker closing, AdmissionControl admission,
             CallbackThreadChooser signals) {
+        // A busy key without an expiry may hold application data. The warning about that is limited to three keys a
+        // day, because one naming mistake can cause any number of such collisions.
         this.environment = new WaitEnvironment(store, clock, clock.nanoTime(), closing, admission, signals,
-                new CrossProcessQueueManager(store, closing, clock));
+                new CrossProcessQueueManager(store, closing, clock),
+                new PerSubjectThrottle(clock, Duration.ofDays(1), 3));
     }
 
     public AdmissionControl admission() {

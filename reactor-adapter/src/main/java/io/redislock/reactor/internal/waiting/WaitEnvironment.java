@@ -7,7 +7,6 @@ import io.redislock.reactor.internal.queue.CrossProcessQueueManager;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.time.PerSubjectThrottle;
 import io.redislock.reactor.internal.time.TimeSource;
-import java.time.Duration;
 
 /**
  * The collaborators of all keys and waiters of one {@link LockTable}. One reference to this record takes less memory in
@@ -16,16 +15,6 @@ import java.time.Duration;
 record WaitEnvironment(LockStore store, TimeSource clock, long originNanos, ShutdownPhaseTracker shutdown,
         AdmissionControl admission, CallbackThreadChooser signals, CrossProcessQueueManager queues,
         PerSubjectThrottle dataKeyWarningLimit) {
-
-    /**
-     * A busy key without an expiry may hold application data. The warning about that is limited to three keys a day,
-     * because one naming mistake can cause any number of such collisions.
-     */
-    WaitEnvironment(LockStore store, TimeSource clock, long originNanos, ShutdownPhaseTracker shutdown,
-            AdmissionControl admission, CallbackThreadChooser signals, CrossProcessQueueManager queues) {
-        this(store, clock, originNanos, shutdown, admission, signals, queues,
-                new PerSubjectThrottle(clock, Duration.ofDays(1), 3));
-    }
 
     /**
      * Returns the monotonic time in nanoseconds since the {@link LockTable} was created. Unlike values of

@@ -7,20 +7,12 @@ public final class LocksNotStartedException extends RuntimeException {
 
     private static final long serialVersionUID = 1L;
 
-    private final String description;
-    private final String action;
+    final String description;
+    final String action;
 
     public LocksNotStartedException(String description, String action, @Nullable Throwable cause) {
         super(description + " " + action, cause);
         this.description = description;
         this.action = action;
-    }
-
-    String description() {
-        return description;
-    }
-
-    String action() {
-        return action;
     }
 }

@@ -11,6 +11,6 @@ public final class LocksNotStartedFailureAnalyzer extends AbstractFailureAnalyze
 
     @Override
     protected FailureAnalysis analyze(Throwable rootFailure, LocksNotStartedException cause) {
-        return new FailureAnalysis(cause.description(), cause.action(), cause);
+        return new FailureAnalysis(cause.description, cause.action, cause);
     }
 }

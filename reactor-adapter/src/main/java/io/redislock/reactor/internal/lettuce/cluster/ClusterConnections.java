@@ -90,7 +90,7 @@ public final class ClusterConnections implements Connections {
     Mono<Void> connect() {
         Set<String> masters = slots.masterAddresses();
         return MultiServerReplyCollector.collectWithGracePeriod(masters.stream().map(this::connect).toList(),
-                START_GRACE, TimeSource.SYSTEM.timerScheduler())
+                        START_GRACE)
                 .doOnNext(connected -> refresh.requestRefresh(connected.size() < masters.size()))
                 .then();
     }

@@ -4,8 +4,6 @@ import io.redislock.LockOptions;
 import io.redislock.spring.boot.internal.advice.ProxyIntrospection;
 import org.aopalliance.intercept.MethodInvocation;
 import org.jspecify.annotations.Nullable;
-import reactor.core.publisher.Flux;
-import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
@@ -31,21 +29,16 @@ record NestedProxyReentrancy(boolean lockedByOuterProxy, @Nullable String forwar
         return lockedByOuterProxy ? options.reentrant() : options;
     }
 
-    Mono<Object> propagateMarker(Mono<Object> call) {
-        return lockedByOuterProxy || forwardedMethodName != null
-                ? call.contextWrite(this::putOrRemoveLockedMarker) : call;
-    }
-
-    Flux<Object> propagateMarker(Flux<Object> call) {
-        return lockedByOuterProxy || forwardedMethodName != null
-                ? call.contextWrite(this::putOrRemoveLockedMarker) : call;
+    /** Whether the call's context needs {@link #putOrRemoveMarker}. Most calls are spared that operator. */
+    boolean changesMarker() {
+        return lockedByOuterProxy || forwardedMethodName != null;
     }
 
     /**
      * The marker contains only the method's name, so it must not reach the real bean. If the bean called another locked
      * method with the same name, that method would wrongly become reentrant too.
      */
-    private Context putOrRemoveLockedMarker(Context context) {
+    Context putOrRemoveMarker(Context context) {
         return forwardedMethodName == null ? context.delete(NestedProxyReentrancy.class)
                 : context.put(NestedProxyReentrancy.class, forwardedMethodName);
     }

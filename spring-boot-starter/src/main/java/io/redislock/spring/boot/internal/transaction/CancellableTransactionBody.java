@@ -66,11 +66,7 @@ final class CancellableTransactionBody {
         return wait.takeUntilOther(cancellation.asMono());
     }
 
-    /** See {@link WorkTracker#awaitBeforeCommit}. */
-    Mono<Void> awaitBeforeCommit() {
-        return tracker.awaitBeforeCommit();
-    }
-
+    /** Unlink it when the transaction has ended, to prevent a leak. */
     WorkTracker tracker() {
         return tracker;
     }
@@ -96,10 +92,5 @@ final class CancellableTransactionBody {
 
     boolean mayAnotherThreadSend() {
         return threads.mayAnotherThreadSend();
-    }
-
-    /** Must be called when the transaction has ended, to prevent a leak of {@link WorkTracker}. */
-    void unlinkFromEnclosing() {
-        tracker.unlinkFromEnclosing();
     }
 }

@@ -30,7 +30,7 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
     private final @Nullable RequestLoop loop;
     private final Consumer<Throwable> abort;
     private final RequestWork work = new RequestWork();
-    private final LeaseOwner locks = LeaseOwner.of(this);
+    private final LeaseOwner locks = new LeaseOwner(this);
     private final DroppedBody streamedBody;
     private final Disposable.Swap singleBody = Disposables.swap();
     private final AtomicBoolean calledLock = new AtomicBoolean();

@@ -50,12 +50,8 @@ public final class HiddenConnections {
         return Mono.fromRunnable(() -> hidden.forEach(resources::replace));
     }
 
-    /** Returns a callback that takes a step after the rollback, before other callbacks look for their resources. */
-    public static TransactionSynchronization afterRollback(Mono<Void> step) {
-        return new AfterRollback(step);
-    }
-
-    private record AfterRollback(Mono<Void> step) implements TransactionSynchronization, Ordered {
+    /** Takes a step after the rollback, before other callbacks look for their resources. */
+    public record AfterRollback(Mono<Void> step) implements TransactionSynchronization, Ordered {
 
         @Override
         public int getOrder() {
