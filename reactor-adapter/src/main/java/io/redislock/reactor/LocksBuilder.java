@@ -20,17 +20,18 @@ import io.redislock.reactor.internal.lettuce.ApplicationRedisClientSource;
 import io.redislock.reactor.internal.lettuce.EvictionPolicyCheck;
 import io.redislock.reactor.internal.lettuce.LettuceLockStore;
 import io.redislock.reactor.internal.lettuce.ReplaceableClientConnector;
-import io.redislock.reactor.internal.lettuce.TokenRedraw;
 import io.redislock.reactor.internal.lettuce.cluster.OwnClusterConnections;
 import io.redislock.reactor.internal.lettuce.connection.ConnectAttempt;
 import io.redislock.reactor.internal.lettuce.connection.ConnectFailures;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.FirstConnect;
+import io.redislock.reactor.internal.lettuce.connection.OnEachSocket;
 import io.redislock.reactor.internal.lettuce.connection.OwnConnection;
 import io.redislock.reactor.internal.lettuce.connection.OwnConnections;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.store.quorum.QuorumLockStore;
+import io.redislock.reactor.internal.thread.LibraryThreads;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import java.security.SecureRandom;
@@ -235,7 +236,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedis
 
     private Mono<ReactiveRedisLocks> preparing(OwnConnections own) {
         OwnerTokens tokens = tokens();
-        return own.connecting(new TokenRedraw(tokens)::opened).map(connections -> {
+        return own.connecting(redraw(tokens)::attachTo).map(connections -> {
             ReactiveRedisLocks locks = locks(new LettuceLockStore(connections), tokens, own);
             EvictionPolicyCheck.start(List.of(connections), keyPrefix + OwnConnection.UNUSED_KEY);
             return locks;
@@ -251,7 +252,7 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedis
             return tokens();
         }).flatMap(tokens -> Mono.deferContextual(caller -> {
             List<Connections> connections = all.stream()
-                    .map(own -> own.connectingLater(new TokenRedraw(tokens)::opened, FirstConnect.contextOf(caller)))
+                    .map(own -> own.connectingLater(redraw(tokens)::attachTo, FirstConnect.contextOf(caller)))
                     .toList();
             LockStore store = new QuorumLockStore(connections.stream().<LockStore>map(LettuceLockStore::new).toList(),
                     TimeSource.SYSTEM);
@@ -279,6 +280,11 @@ final class LocksBuilder implements ReactiveRedisLocks.Builder, ApplicationRedis
         LockScript.values();
         DefaultInstanceName.forApplication(null);
         return new OwnerTokens(new SecureRandom());
+    }
+
+    /** Draws the random part of owner tokens anew for each new socket, on a thread that may block. */
+    private static OnEachSocket redraw(OwnerTokens tokens) {
+        return new OnEachSocket(() -> LibraryThreads.blockingTaskScheduler().schedule(tokens::redraw));
     }
 
     private ReactiveRedisLocks locks(LockStore store, OwnerTokens tokens, OwnConnections own) {

@@ -18,6 +18,7 @@ import org.springframework.cglib.proxy.Callback;
 import org.springframework.cglib.proxy.Dispatcher;
 import org.springframework.cglib.proxy.Factory;
 import org.springframework.util.ClassUtils;
+import org.springframework.util.CollectionUtils;
 import org.springframework.util.ReflectionUtils;
 
 /**
@@ -39,7 +40,7 @@ public final class ProxyIntrospection implements RuntimeHintsRegistrar {
      */
     public static List<Object> unwrapLayers(Object bean) {
         List<Object> layers = new ArrayList<>();
-        for (Object layer = bean; layer != null && !containsSameInstance(layers, layer);
+        for (Object layer = bean; layer != null && !CollectionUtils.containsInstance(layers, layer);
                 layer = findDirectTarget(layer)) {
             layers.add(layer);
         }
@@ -105,10 +106,6 @@ public final class ProxyIntrospection implements RuntimeHintsRegistrar {
     }
 
     /** Searches the list by identity, because a proxy may forward {@code equals} to its target. */
-    private static boolean containsSameInstance(List<Object> layers, Object layer) {
-        return layers.stream().anyMatch(outer -> outer == layer);
-    }
-
     private static Field findConfigurationField() {
         Field field = Objects.requireNonNull(ReflectionUtils.findField(SPRING_INVOCATION_HANDLER_CLASS, null,
                 AdvisedSupport.class));

@@ -1,15 +1,15 @@
 package io.redislock.spring.boot.internal.jobs;
 
-import static io.redislock.RedisLockException.busy;
-import static io.redislock.RedisLockException.unavailable;
-
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.holding.DrainHold;
+import io.redislock.reactor.internal.work.EnclosingWork;
+import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.jobs.Claim.Status;
 import java.time.Duration;
+import java.util.Objects;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
@@ -18,10 +18,14 @@ import java.util.function.BiFunction;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
+import reactor.core.CoreSubscriber;
 import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
+
+import static io.redislock.RedisLockException.busy;
+import static io.redislock.RedisLockException.unavailable;
 
 /**
  * One trigger of a cron job on one instance. It repeats a step until the tick has an outcome.
@@ -178,11 +182,33 @@ public final class Tick {
         return Flux.from(locking.apply(repeated ? options : options.waitAtMost(times.waitLeft()), lock -> {
             held.set(lock);
             return repeated ? work.apply(lock)
-                    : begin(lock, advice).flatMapMany(begun -> new PostponedWork(() -> work.apply(lock)));
+                    : begin(lock, advice).flatMapMany(begun -> runPostponed(work, lock));
         })).doOnComplete(() -> end.accept(TickOutcome.RAN, null))
                 .doOnCancel(() -> end.accept(TickOutcome.CUT_OFF, null))
                 .doOnError(failure -> end.accept(held.get() != null && held.get().loss().isPresent()
                         ? TickOutcome.CUT_OFF : TickOutcome.FAILED, failure));
+    }
+
+    /**
+     * The work begins at a reply from Redis, instead of inside {@code withLock}. It needs what {@code withLock} does
+     * for the part of the work that runs at once: the lock stays held until that part has returned, and a fatal error,
+     * which Reactor throws instead of signalling it, ends the work.
+     */
+    private static Flux<Object> runPostponed(Function<RedisLock, ? extends Publisher<?>> work, RedisLock lock) {
+        return new Flux<>() {
+            @Override
+            public void subscribe(CoreSubscriber<? super Object> actual) {
+                EnclosingWork scope = Objects.requireNonNull(WorkScope.current(actual.currentContext()));
+                Disposable running = scope.deferRelease();
+                try {
+                    Flux.defer(() -> Flux.<Object>from(work.apply(lock))).subscribe(actual);
+                } catch (Throwable fatal) {
+                    actual.onError(fatal);
+                } finally {
+                    running.dispose();
+                }
+            }
+        };
     }
 
     /** Completes empty if the work must not begin. */

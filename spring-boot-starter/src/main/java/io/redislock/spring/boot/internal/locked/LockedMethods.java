@@ -7,7 +7,6 @@ import io.redislock.spring.boot.internal.jobs.Job;
 import io.redislock.spring.boot.internal.jobs.JobEnvironment;
 import io.redislock.spring.boot.internal.jobs.JobSchedule;
 import io.redislock.spring.boot.internal.jobs.SharedJobKeys;
-import io.redislock.spring.boot.internal.jobs.SkippedRetryCheck;
 import java.lang.reflect.Method;
 import java.util.HashMap;
 import java.util.Map;
@@ -117,7 +116,7 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor
         Map<Method, LockedAnnotationDeclaration> declared = LockedAnnotationDeclaration.findAllIn(type);
         if (!declared.isEmpty() && on.getAsBoolean()) {
             declared.forEach((method, lock) -> found.put(method, methods.computeIfAbsent(lock, parser::parse)));
-            jobsAmong(found).forEach(job -> SkippedRetryCheck.check(job, type));
+            jobsAmong(found).forEach(job -> job.checkRetryIsNotSkipped(type));
             // No proxy could keep the rest of the startup from calling such a method unlocked. And the scheduler calls
             // a job now, and would hide the refusal behind an error of its own.
             if (found.entrySet().stream().anyMatch(method -> method.getValue().isEmpty()

@@ -13,7 +13,6 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.springframework.http.HttpHeaders;
-import org.springframework.http.server.reactive.ServerHttpRequest;
 import org.springframework.http.server.reactive.ServerHttpResponse;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
@@ -23,7 +22,6 @@ import reactor.util.context.ContextView;
 /** What a request needs only once it calls a lock, or its client leaves. */
 public final class LockedRequest implements EnclosingRequest, KeepingResponse {
 
-    private final ServerHttpRequest request;
     private final ServerHttpResponse response;
     private final DisconnectRule rule;
     private final boolean outlastsClient;
@@ -43,7 +41,6 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
     /** @param loop {@code null} if the server does not run on Netty */
     LockedRequest(DisconnectRule rule, DroppedBody streamedBody, @Nullable RequestLoop loop,
             Consumer<Throwable> abort) {
-        this.request = rule.request();
         this.response = rule.response();
         this.rule = rule;
         this.outlastsClient = rule.canWorkOutlastClient();
@@ -120,7 +117,7 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
         writingFile = response.getHeaders().getFirst(HttpHeaders.ACCEPT_RANGES) != null;
         if (!writingFile
                 && DisconnectRule.isOfServerSentEvents(response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE))
-                && DisconnectRule.isOfServerSentEvents(request.getHeaders().getFirst(HttpHeaders.ACCEPT))) {
+                && DisconnectRule.isOfServerSentEvents(rule.request().getHeaders().getFirst(HttpHeaders.ACCEPT))) {
             locks.giveUpTentativeLeases();
         }
     }
@@ -134,7 +131,7 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
         }
         if (!calledLock.getAndSet(true)) {
             if (DisconnectRule.isOnNetty(response)) {
-                CutOffBody.protect(request);
+                CutOffBody.protect(rule.request());
             }
             if (over) {
                 streamedBody.cancelIfUnread(response);

@@ -2,7 +2,6 @@ package io.redislock.spring.boot.internal.transaction.kept;
 
 import io.redislock.reactor.internal.work.LeaseCheck;
 import java.util.Set;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.springframework.transaction.reactive.TransactionContext;
 import org.springframework.transaction.reactive.TransactionSynchronization;
@@ -17,19 +16,13 @@ import reactor.util.context.ContextView;
  *
  * <p>Its error must not be a {@code TransactionException}, after which Spring would skip the rollback.
  */
-public final class CommitCheck implements TransactionSynchronization {
-
-    private final Mono<Void> check;
-
-    CommitCheck(Supplier<Mono<Void>> check) {
-        this.check = Mono.defer(check);
-    }
+public record CommitCheck(Mono<Void> check) implements TransactionSynchronization {
 
     /** Many calls may join a transaction, so the one check of the locks that it keeps is moved, and not repeated. */
     public static void register(Set<TransactionSynchronization> callbacks, @Nullable LeaseCheck around) {
         synchronized (callbacks) { // parallel branches share the set
             if (around != null) {
-                callbacks.add(new CommitCheck(around::failIfLapsed));
+                callbacks.add(new CommitCheck(Mono.defer(around::failIfLapsed)));
             }
             ReactiveTransactionLocks inside = ReactiveTransactionLocks.findIn(callbacks);
             if (inside != null) {

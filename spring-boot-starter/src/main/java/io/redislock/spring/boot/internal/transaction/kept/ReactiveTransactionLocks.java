@@ -41,7 +41,7 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
     private record Opened(List<ReactiveTransactionLocks> transactions) {
     }
 
-    final CommitCheck check = new CommitCheck(this::failIfLost);
+    final CommitCheck check = new CommitCheck(Mono.defer(this::failIfLost));
 
     private final LeaseOwner owner;
     private final Disposable.Composite timers = Disposables.composite();
