@@ -35,18 +35,28 @@ public final class HttpLoad implements AutoCloseable {
         this.connections = Stream.generate(() -> new Connection(port)).limit(connections).toList();
     }
 
-    /** Responses per second, when each connection sends its next request as soon as the last is answered. */
+    /** A turn in which each connection sends its next request as soon as the last is answered. */
+    public record Saturation(double perSecond, List<Double> millis) {
+    }
+
     public double perSecond(String route, double seconds) {
+        return saturate(route, seconds).perSecond();
+    }
+
+    public Saturation saturate(String route, double seconds) {
         long from = System.nanoTime();
-        long responses = onEachConnection(connection -> {
-            long count = 0;
+        List<Double> all = onEachConnection(connection -> {
+            List<Double> millis = new ArrayList<>();
+            long sent = System.nanoTime();
             do {
                 connection.get(route);
-                count++;
-            } while (System.nanoTime() - from < seconds * 1e9);
-            return count;
-        }).mapToLong(Long::longValue).sum();
-        return responses * 1e9 / (System.nanoTime() - from);
+                long answered = System.nanoTime();
+                millis.add((answered - sent) / 1e6);
+                sent = answered;
+            } while (sent - from < seconds * 1e9);
+            return millis;
+        }).flatMap(List::stream).toList();
+        return new Saturation(all.size() * 1e9 / (System.nanoTime() - from), all);
     }
 
     /** Milliseconds for each request of a fixed schedule. They count from when it was due, even if it was sent late. */

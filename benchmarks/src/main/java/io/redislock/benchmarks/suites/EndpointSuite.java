@@ -4,12 +4,14 @@ import io.redislock.benchmarks.clients.LockLibrary;
 import io.redislock.benchmarks.clients.Release;
 import io.redislock.benchmarks.load.ContenderProcess;
 import io.redislock.benchmarks.load.HttpLoad;
+import io.redislock.benchmarks.load.HttpLoad.Saturation;
 import io.redislock.benchmarks.load.Rounds;
 import io.redislock.benchmarks.results.Results;
 import io.redislock.benchmarks.results.Row;
 import io.redislock.benchmarks.results.Samples;
 import io.redislock.benchmarks.results.Setting;
 import io.redislock.benchmarks.suites.BesideRelease.Workload;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.stream.IntStream;
@@ -31,6 +33,8 @@ record EndpointSuite(String name, String description, String path, int connectio
     private static final String UNLOCKED = "unlocked";
     private static final List<String> ROUTES = List.of(UNLOCKED, LockLibrary.REACTIVE_REDIS_LOCK.label(),
             LockLibrary.REDISSON.label(), LockLibrary.REDISSON_DEFAULT.label());
+    private static final List<String> REDISSON = ROUTES.subList(2, 4);
+    private static final List<Integer> PERCENTS_OF_PEAK = List.of(50, 90);
 
     @Override
     public int usualSeconds() {
@@ -46,20 +50,31 @@ record EndpointSuite(String name, String description, String path, int connectio
                     .toList());
             return;
         }
-        // Half of the time warms up, a quarter finds the rates, and a quarter the latencies.
-        double turn = bench.turnSeconds(4 * ROUTES.size());
+        // Half of the time warms up, and a sixth goes to saturation and to each fixed rate.
+        double turn = bench.turnSeconds(6 * ROUTES.size());
         try (ContenderProcess service = ContenderProcess.start(bench.uri(), "512m")) {
             service.order("serve " + LockLibrary.REDISSON);
             int port = Integer.parseInt(service.answer("serving")[0]);
             try (HttpLoad load = new HttpLoad(port, connections, ending)) {
-                Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.perSecond(path + route, 2 * turn));
-                Map<String, List<Double>> rates =
-                        Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.perSecond(path + route, turn));
+                Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.perSecond(path + route, 3 * turn));
+                Map<String, List<Double>> rates = new LinkedHashMap<>();
+                Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.saturate(path + route, turn))
+                        .forEach((route, turns) -> {
+                            rates.put(route, turns.stream().map(Saturation::perSecond).toList());
+                            addLatencies(bench.results(), route, Setting.inFlight(connections),
+                                    turns.stream().map(Saturation::millis).toList());
+                        });
                 addRates(bench.results(), rates);
-                double slowest = rates.values().stream().mapToDouble(Samples::median).min().orElseThrow();
-                int sustained = (int) Math.ceil(slowest / 2);
-                Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.latencies(path + route, sustained, turn))
-                        .forEach((route, turns) -> addLatencies(bench.results(), route, sustained, turns));
+                double peak = REDISSON.stream().map(rates::get).mapToDouble(Samples::median).max().orElseThrow();
+                for (int percent : PERCENTS_OF_PEAK) {
+                    Setting setting = Setting.only(percent + "% of Redisson's peak");
+                    int arrivals = (int) Math.ceil(peak * percent / 100);
+                    Rounds.interleaved(ROUTES, Bench.ROUNDS, route -> load.latencies(path + route, arrivals, turn))
+                            .forEach((route, turns) -> {
+                                bench.results().add(row("arrivals", route, setting, arrivals, "requests/s"));
+                                addLatencies(bench.results(), route, setting, turns);
+                            });
+                }
             }
         }
     }
@@ -77,10 +92,8 @@ record EndpointSuite(String name, String description, String path, int connectio
         });
     }
 
-    private void addLatencies(Results results, String route, int perSecond, List<List<Double>> turns) {
-        Setting setting = Setting.only("fixed rate");
+    private void addLatencies(Results results, String route, Setting setting, List<List<Double>> turns) {
         List<Double> millis = turns.stream().flatMap(List::stream).toList();
-        results.add(row("arrivals", route, setting, perSecond, "requests/s"));
         results.add(row("p50", route, setting, Samples.percentile(millis, 50), "ms"));
         results.add(row("p99", route, setting, Samples.percentile(millis, 99), "ms"));
     }
