@@ -6,6 +6,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import java.util.function.Supplier;
@@ -32,6 +33,9 @@ final class Claim {
     private final List<String> keys;
     private final String claimant;
     private final Context context;
+    /** Drawn on the scheduler's thread, because that can block. */
+    private final UUID id = UUID.randomUUID();
+    private final AtomicInteger attempts = new AtomicInteger();
     @GuardedBy("this")
     private Mono<?> lastOperation = Mono.empty();
     private volatile String value = "";
@@ -94,7 +98,7 @@ final class Claim {
 
     private Mono<Boolean> takeAll() {
         return releaseAll().then(Mono.defer(() -> {
-            value = UUID.randomUUID() + " " + claimant;
+            value = id + "-" + attempts.incrementAndGet() + " " + claimant;
             return takeFrom(0);
         }));
     }
