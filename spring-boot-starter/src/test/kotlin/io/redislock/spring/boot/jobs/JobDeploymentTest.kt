@@ -8,6 +8,7 @@ import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.extension.ExtendWith
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.ValueSource
+import org.springframework.boot.autoconfigure.AutoConfigurationPackages
 import org.springframework.boot.test.system.CapturedOutput
 import org.springframework.boot.test.system.OutputCaptureExtension
 import org.springframework.scheduling.annotation.Scheduled
@@ -75,6 +76,16 @@ internal class JobDeploymentTest : JobInstances() {
     fun servicesThatShareAJobsClassButNotItsCronBothRun() {
         start(OfMono::class.java, properties = named("shop")).trigger()
         start(OfMono::class.java, properties = named("billing") + "cron=0 0 ${tick.hour} * * ?").trigger()
+
+        awaitRuns(2)
+    }
+
+    @Test
+    fun servicesWithoutANameAreToldApartByTheirPackages() {
+        start(OfMono::class.java) { AutoConfigurationPackages.register(this, "shop") }.trigger()
+        start(OfMono::class.java, properties = listOf("cron=0 0 ${tick.hour} * * ?")) {
+            AutoConfigurationPackages.register(this, "billing")
+        }.trigger()
 
         awaitRuns(2)
     }

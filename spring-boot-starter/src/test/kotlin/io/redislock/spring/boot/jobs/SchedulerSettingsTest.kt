@@ -2,6 +2,7 @@ package io.redislock.spring.boot.jobs
 
 import io.lettuce.core.RedisClient
 import io.lettuce.core.ScanArgs
+import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.spring.boot.Locked
 import java.time.Clock
 import java.time.Duration
@@ -9,6 +10,9 @@ import java.time.ZoneOffset
 import java.time.ZonedDateTime
 import java.util.Properties
 import java.util.TimeZone
+import java.util.concurrent.CopyOnWriteArrayList
+import java.util.concurrent.Executors
+import java.util.concurrent.TimeUnit
 import java.util.function.Supplier
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.Tag
@@ -17,6 +21,7 @@ import org.springframework.context.support.PropertySourcesPlaceholderConfigurer
 import org.springframework.scheduling.annotation.Scheduled
 import org.springframework.scheduling.annotation.SchedulingConfigurer
 import reactor.core.publisher.Mono
+import reactor.core.scheduler.Schedulers
 
 /** The schedule, its zone and the time are those of Spring's scheduler. */
 @Tag("versions")
@@ -121,6 +126,28 @@ internal class SchedulerSettingsTest : JobInstances() {
         val instance = start(OfMono::class.java)
 
         assertThat(instance.context.getBeanNamesForType(SchedulingConfigurer::class.java)).isEmpty()
+    }
+
+    @Test
+    @Tag("slow")
+    fun tickOutlastsAQueueOfTheLocksSchedulerThatIsLongerThanItsClaim() {
+        val pool = Executors.newSingleThreadScheduledExecutor { Thread(it, "busy") }
+        AutoCloseable(pool::shutdownNow).closedAfterwards()
+        val busy = Schedulers.fromExecutor { pool.schedule(it, 3200, TimeUnit.MILLISECONDS) }
+        val locks = ReactiveRedisLocks.builder(RedisClient.create(redis.uri()).closedAfterwards()).scheduler(busy)
+            .build()
+        AutoCloseable { locks.close().block() }.closedAfterwards()
+        val threads = CopyOnWriteArrayList<String>()
+        work.step = Mono.fromCallable { threads.add(Thread.currentThread().name) }
+        val instance = start(OfMono::class.java) {
+            beanFactory.registerSingleton("locks", locks)
+            aroundEachRun { job -> job.also { threads.add(Thread.currentThread().name) } }
+        }
+
+        instance.trigger()
+
+        instance.awaitOutcomes("ran")
+        assertThat(threads).containsExactly("busy", "busy")
     }
 
     private fun awaitClaimOf(expected: ZonedDateTime) {

@@ -3,6 +3,7 @@ package io.redislock.spring.boot.internal.jobs;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockInfo;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.internal.thread.CallingThread;
 import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
@@ -22,6 +23,9 @@ import reactor.util.context.Context;
  *
  * <p>Operations run one after another, and are never cancelled, because a renewal that came late would shorten a final
  * claim. One that fails may still have changed a key, so each attempt has a value of its own, and releases the last.
+ *
+ * <p>A reply goes to the locks' configured scheduler only if the job's advice or work follows it. A provisional claim
+ * would expire in that scheduler's queue.
  */
 final class Claim {
 
@@ -58,7 +62,7 @@ final class Claim {
     }
 
     Mono<Status> take() {
-        return inTurn(() -> takeAll().flatMap(won -> won ? Mono.just(Status.OURS) : read()));
+        return inTurn(() -> takeAll(true).flatMap(won -> won ? Mono.just(Status.OURS) : read()));
     }
 
     /** Gives up this instance's own claim first. */
@@ -68,7 +72,7 @@ final class Claim {
 
     /** Emits false if another instance has taken the claim over. */
     Mono<Boolean> renew() {
-        return inTurn(() -> kept || taken == 0 ? Mono.just(true) : hold(LEASE));
+        return inTurn(() -> kept || taken == 0 ? Mono.just(true) : hold(LEASE, false));
     }
 
     /**
@@ -77,7 +81,7 @@ final class Claim {
      * @param keep asked once Redis has made the claim final, and before any other operation runs
      */
     Mono<Boolean> makeFinal(Duration life, BooleanSupplier keep) {
-        return inTurn(() -> kept ? Mono.just(false) : hold(life).map(held -> {
+        return inTurn(() -> kept ? Mono.just(false) : hold(life, true).map(held -> {
             kept = held && keep.getAsBoolean();
             return kept;
         }));
@@ -89,32 +93,37 @@ final class Claim {
     }
 
     /** A claim that has expired is taken again, if it is still free. */
-    private Mono<Boolean> hold(Duration life) {
-        Mono<Boolean> extended = Flux.fromIterable(keys).concatMap(key -> locks.extend(key, value, life))
+    private Mono<Boolean> hold(Duration life, boolean jobFollows) {
+        Mono<Boolean> extended = Flux.fromIterable(keys)
+                .concatMap(key -> forJobIfLast(jobFollows, key, locks.extend(key, value, life)))
                 .all(Boolean::booleanValue);
-        return (taken == keys.size() ? extended : Mono.just(false))
-                .flatMap(held -> held ? Mono.just(true) : takeAll().flatMap(won -> won ? extended : Mono.just(false)));
+        return (taken == keys.size() ? extended : Mono.just(false)).flatMap(held -> held ? Mono.just(true)
+                : takeAll(false).flatMap(won -> won ? extended : Mono.just(false)));
     }
 
-    private Mono<Boolean> takeAll() {
+    private Mono<Boolean> takeAll(boolean jobFollows) {
         return releaseAll().then(Mono.defer(() -> {
             value = id + "-" + attempts.incrementAndGet() + " " + claimant;
-            return takeFrom(0);
+            return takeFrom(0, jobFollows);
         }));
     }
 
-    private Mono<Boolean> takeFrom(int index) {
+    private Mono<Boolean> takeFrom(int index, boolean jobFollows) {
         if (kept || index == keys.size()) {
             return Mono.just(!kept);
         }
         taken = index + 1;
-        return locks.take(keys.get(index), value, LEASE).flatMap(won -> {
+        return forJobIfLast(jobFollows, keys.get(index), locks.take(keys.get(index), value, LEASE)).flatMap(won -> {
             if (won) {
-                return takeFrom(index + 1);
+                return takeFrom(index + 1, jobFollows);
             }
             taken = index;
             return releaseAll().thenReturn(false);
         });
+    }
+
+    private Mono<Boolean> forJobIfLast(boolean jobFollows, String key, Mono<Boolean> command) {
+        return jobFollows && key.equals(keys.get(keys.size() - 1)) ? command.contextWrite(marked -> context) : command;
     }
 
     private Mono<Void> releaseAll() {
@@ -142,7 +151,7 @@ final class Claim {
     /** The last operator restores the thread-locals of each subscriber. */
     private synchronized <T> Mono<T> inTurn(Supplier<Mono<T>> operation) {
         Mono<T> next = lastOperation.onErrorComplete().then(Mono.defer(operation))
-                .contextWrite(ofSubscriber -> context).cache();
+                .contextWrite(ofSubscriber -> CallingThread.markAsAwaited(context)).cache();
         lastOperation = next;
         return next.contextWrite(Function.identity());
     }

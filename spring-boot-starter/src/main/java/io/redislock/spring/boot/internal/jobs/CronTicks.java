@@ -128,9 +128,9 @@ public final class CronTicks {
         String application = environment.applicationName() + "/";
         if (winner != null && !winner.equals(application + name) && !warnedOfRival.getAndSet(true)) {
             LOG.warn("The job {} has left its tick {} to {}, which has the same key. That is expected while a "
-                    + "deployment renames the job or its application. Otherwise the two take each other's ticks: give "
-                    + "each service its own redislock.key-prefix. {}", application + name, due, WireText.line(winner),
-                    KeyChange.WARNING);
+                    + "deployment renames the job or its application, or if both are meant to share it. Otherwise the "
+                    + "two take each other's ticks: give each service its own redislock.key-prefix. {}",
+                    application + name, due, WireText.line(winner), KeyChange.WARNING);
         }
         // A job that was renamed counts the tick under the name of its run, or it would seem to have had no success.
         boolean renamed = winner != null && application.length() > 1 && winner.startsWith(application);

@@ -8,6 +8,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.BeanFactory;
 import org.springframework.beans.factory.support.DefaultSingletonBeanRegistry;
+import org.springframework.boot.autoconfigure.AutoConfigurationPackages;
 import org.springframework.context.ApplicationListener;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.event.ContextRefreshedEvent;
@@ -38,6 +39,7 @@ public final class JobEnvironment implements ApplicationListener<ContextRefreshe
     private volatile @Nullable ConfigurableApplicationContext context;
     private volatile @Nullable ScheduledTaskRegistrar registrar;
     private volatile @Nullable TickCounters counters;
+    private volatile String mainPackage = "";
 
     public JobEnvironment(Environment environment) {
         this.environment = environment;
@@ -64,6 +66,7 @@ public final class JobEnvironment implements ApplicationListener<ContextRefreshe
                 registrar = tasks;
                 beans.destroySingleton(CONFIGURER);
             });
+            mainPackage = AutoConfigurationPackages.has(own) ? AutoConfigurationPackages.get(own).get(0) : "";
             counters = MICROMETER_PRESENT ? TickCounters.find(own) : null;
             jobs.forEach(this::addJob);
         }
@@ -96,9 +99,9 @@ public final class JobEnvironment implements ApplicationListener<ContextRefreshe
         return Objects.requireNonNullElseGet(scheduler == null ? null : scheduler.getClock(), Clock::systemDefaultZone);
     }
 
-    /** Returns an empty string if the application has no name. */
+    /** An application without a name goes by its package, which still tells it from another with the same job. */
     String applicationName() {
-        return environment.getProperty("spring.application.name", "");
+        return environment.getProperty("spring.application.name", mainPackage);
     }
 
     boolean isClosed() {
