@@ -1,7 +1,6 @@
 package io.redislock.reactor.internal.holding;
 
 import io.redislock.internal.protocol.LockKey;
-import io.redislock.reactor.internal.holding.RecentReleasesForReplay.Entry;
 import io.redislock.reactor.internal.holding.RecentReleasesForReplay.KeyBatchToCheck;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
@@ -83,7 +82,8 @@ final class FailoverReleaseReplay {
      */
     void recordRelease(OwnedKey owned, long freeNanos, long expiredNanos) {
         if (store.hasFailovers() && !owned.valueKnown().get()) {
-            Entry release = new Entry(owned, freeNanos, expiredNanos);
+            SentRelease release =
+                    new SentRelease(owned.key(), owned.value(), owned.valueKnown(), freeNanos, expiredNanos);
             while (!shutdown.isTerminated() && !getOrCreateServerReplay(owned.key()).releases.tryAdd(release)) {
                 // A sweep has closed this server's empty list, and is about to remove it. Retry with a new list.
             }
@@ -123,7 +123,7 @@ final class FailoverReleaseReplay {
      * Emits whether the check was conclusive. It is not if a read-only replica answered and listed none of the released
      * owner values, because the primary might still have one.
      */
-    private Mono<Boolean> repeatUndoneReleases(LockKey key, List<Entry> releases) {
+    private Mono<Boolean> repeatUndoneReleases(LockKey key, List<SentRelease> releases) {
         return readCurrentOwners(key, releases)
                 .flatMap(owners -> Flux.fromIterable(releases)
                         .filter(release -> owners.contains(release.value))
@@ -134,7 +134,7 @@ final class FailoverReleaseReplay {
                 .defaultIfEmpty(false);
     }
 
-    private Mono<Set<String>> readCurrentOwners(LockKey key, List<Entry> releases) {
+    private Mono<Set<String>> readCurrentOwners(LockKey key, List<SentRelease> releases) {
         StoreFailure unreachable = store.unreachable(key, COMMAND_TIMEOUT);
         if (unreachable != null) {
             return Mono.error(unreachable);
@@ -145,8 +145,8 @@ final class FailoverReleaseReplay {
     }
 
     /** Wakes the local waiters even if no reply arrives, because the release may have run. */
-    private Mono<?> repeatRelease(Entry release) {
-        if (release.isOwnerValueExposed()) {
+    private Mono<?> repeatRelease(SentRelease release) {
+        if (release.valueKnown.get()) {
             return Mono.empty();
         }
         Duration leaveFor = Duration.ofNanos(release.keyFreeAtNanos - clock.nanoTime());

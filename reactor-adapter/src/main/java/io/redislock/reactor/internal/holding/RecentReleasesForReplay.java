@@ -11,7 +11,6 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -33,7 +32,7 @@ import org.jspecify.annotations.Nullable;
  * failover after that does not replay it. A check does not start that time if the server rejects writes, because it has
  * been demoted or has fewer replicas than {@code min-replicas-to-write}.
  *
- * <p>This object's monitor also guards the mutable fields of its entries.
+ * <p>New releases stay {@linkplain PackedReleases packed} until one of them has to be looked at.
  */
 final class RecentReleasesForReplay {
 
@@ -47,52 +46,20 @@ final class RecentReleasesForReplay {
     private static final int MAX_BYTES = 4 << 20;
     /** This limit is higher so that new releases do not push out the due ones. */
     private static final int MAX_BYTES_WHILE_DUE = 8 << 20;
-    /** The estimated heap size of an entry with its key and owner value, not counting the key's characters. */
-    private static final int ENTRY_OVERHEAD_BYTES = 200;
     private static final long CURSOR_START = Long.MAX_VALUE;
 
-    /** Omits the call's options and Reactor context, which could keep the application's objects alive. */
-    static final class Entry {
-
-        final LockKey key;
-        final String value;
-        /** Later than the release if that only set the key's expiry, as for {@code holdAtLeast}. */
-        final long keyFreeAtNanos;
-        private final AtomicBoolean valueKnown;
-        private long obsoleteAtNanos;
-        private long position;
-        private boolean dueForCheck;
-
-        Entry(OwnedKey owned, long keyFreeAtNanos, long expiredNanos) {
-            this.key = owned.key();
-            this.value = owned.value();
-            this.valueKnown = owned.valueKnown();
-            this.keyFreeAtNanos = keyFreeAtNanos;
-            this.obsoleteAtNanos = expiredNanos;
-        }
-
-        boolean isOwnerValueExposed() {
-            return valueKnown.get();
-        }
-
-        private boolean isObsolete(long now) {
-            return isOwnerValueExposed() || now - obsoleteAtNanos >= 0;
-        }
-
-        private int estimatedBytes() {
-            return ENTRY_OVERHEAD_BYTES + key.name().length() + key.onTheWire().length();
-        }
-    }
-
     /** The keys of one round, each with its due releases. The next round starts below {@code nextCursor}. */
-    record KeyBatchToCheck(long passNumber, Map<LockKey, List<Entry>> releasesByKey, long nextCursor) {
+    record KeyBatchToCheck(long passNumber, Map<LockKey, List<SentRelease>> releasesByKey, long nextCursor) {
     }
 
     private final TimeSource clock;
     private final BooleanSupplier rateLimited;
     /** The latest release comes first. */
     @GuardedBy("this")
-    private final Deque<Entry> entries = new ArrayDeque<>();
+    private final Deque<SentRelease> entries = new ArrayDeque<>();
+    /** These are later than all the entries, and none of them is due. */
+    @GuardedBy("this")
+    private final PackedReleases packed = new PackedReleases();
     @GuardedBy("this")
     private int bytes;
     /** The artificial clock, in nanoseconds. */
@@ -102,7 +69,7 @@ final class RecentReleasesForReplay {
     private long lastReplyNanos;
     /** Built on first use to save memory, because only {@link #excludeFromReplay} needs it. */
     @GuardedBy("this")
-    private @Nullable Map<String, Entry> entriesByOwnerValue;
+    private @Nullable Map<String, SentRelease> entriesByOwnerValue;
     /** A late reply from an earlier pass leaves a release due, because it may have come from the old primary. */
     @GuardedBy("this")
     private long passNumber;
@@ -119,7 +86,7 @@ final class RecentReleasesForReplay {
     }
 
     /** Returns false, and adds nothing, if a sweep has closed the list. */
-    synchronized boolean tryAdd(Entry entry) {
+    synchronized boolean tryAdd(SentRelease entry) {
         if (closed) {
             return false;
         }
@@ -128,19 +95,31 @@ final class RecentReleasesForReplay {
         position += Math.max(1, Math.min(now - lastReplyNanos, MAX_COUNTED_SILENCE_NANOS));
         lastReplyNanos = now;
         entry.position = position;
-        entries.addFirst(entry);
+        packed.add(entry);
         bytes += entry.estimatedBytes();
-        if (entriesByOwnerValue != null) {
-            entriesByOwnerValue.put(entry.value, entry);
-        }
-        while (mustDrop(entries.getLast(), now)) {
+        while (!entries.isEmpty() && mustDrop(entries.getLast(), now)) {
             removeFromSizeAndIndex(entries.removeLast());
+        }
+        while (entries.isEmpty() && isOverLimit(packed.oldestPosition())) {
+            bytes -= packed.dropOldest();
         }
         return true;
     }
 
     @GuardedBy("this")
-    private boolean mustDrop(Entry oldest, long now) {
+    private void unpack() {
+        Deque<SentRelease> all = entries;
+        Map<String, SentRelease> index = entriesByOwnerValue;
+        packed.unpack(entry -> {
+            all.addFirst(entry);
+            if (index != null) {
+                index.put(entry.value, entry);
+            }
+        });
+    }
+
+    @GuardedBy("this")
+    private boolean mustDrop(SentRelease oldest, long now) {
         // A due release may outstay the usual limits, except on a rate-limited server. Checks are slow there, so due
         // releases would pile up, and use up the server's quota once the checks returned to full speed.
         if (oldest.dueForCheck && !oldest.isObsolete(now) && !rateLimited.getAsBoolean()) {
@@ -148,11 +127,16 @@ final class RecentReleasesForReplay {
             // key stays locked until it expires.
             return bytes > MAX_BYTES_WHILE_DUE;
         }
-        return bytes > MAX_BYTES || position - oldest.position > RETENTION_NANOS;
+        return isOverLimit(oldest.position);
     }
 
     @GuardedBy("this")
-    private void removeFromSizeAndIndex(Entry entry) {
+    private boolean isOverLimit(long oldestPosition) {
+        return bytes > MAX_BYTES || position - oldestPosition > RETENTION_NANOS;
+    }
+
+    @GuardedBy("this")
+    private void removeFromSizeAndIndex(SentRelease entry) {
         bytes -= entry.estimatedBytes();
         if (entriesByOwnerValue != null) {
             entriesByOwnerValue.remove(entry.value, entry);
@@ -160,12 +144,13 @@ final class RecentReleasesForReplay {
     }
 
     synchronized void excludeFromReplay(LockKey key, String value) {
+        unpack();
         if (entriesByOwnerValue == null) {
-            Map<String, Entry> all = new HashMap<>();
+            Map<String, SentRelease> all = new HashMap<>();
             entries.forEach(entry -> all.putIfAbsent(entry.value, entry));
             entriesByOwnerValue = all;
         }
-        Entry released = entriesByOwnerValue.get(value);
+        SentRelease released = entriesByOwnerValue.get(value);
         if (released != null && released.key.equals(key)) {
             // Removing the entry would not do: a pass may already have it, and reads this flag just before sending.
             released.valueKnown.set(true);
@@ -174,8 +159,11 @@ final class RecentReleasesForReplay {
 
     synchronized boolean sweepAndCloseIfEmpty() {
         long now = clock.nanoTime();
+        if (packed.hasObsolete(now)) {
+            unpack();
+        }
         for (int remaining = entries.size(); remaining > 0; remaining--) {
-            Entry oldest = entries.removeLast();
+            SentRelease oldest = entries.removeLast();
             if (oldest.isObsolete(now)) {
                 removeFromSizeAndIndex(oldest);
             } else {
@@ -183,13 +171,15 @@ final class RecentReleasesForReplay {
                 entries.addFirst(oldest);
             }
         }
-        closed = entries.isEmpty();
+        closed = entries.isEmpty() && packed.isEmpty();
         return closed;
     }
 
     /** Begins a new pass. Returns false, and changes nothing, if no release matches. */
     synchronized boolean tryMarkDue(Predicate<String> keysOnTheWire) {
-        List<Entry> affected = entries.stream().filter(entry -> keysOnTheWire.test(entry.key.onTheWire())).toList();
+        unpack();
+        List<SentRelease> affected =
+                entries.stream().filter(entry -> keysOnTheWire.test(entry.key.onTheWire())).toList();
         if (affected.isEmpty()) {
             return false;
         }
@@ -212,11 +202,11 @@ final class RecentReleasesForReplay {
     @GuardedBy("this")
     private KeyBatchToCheck dueKeysBefore(long start, int maxKeys) {
         long now = clock.nanoTime();
-        Map<LockKey, List<Entry>> keys = new LinkedHashMap<>();
+        Map<LockKey, List<SentRelease>> keys = new LinkedHashMap<>();
         long end = start;
-        for (Entry entry : entries) {
+        for (SentRelease entry : entries) {
             if (entry.dueForCheck && entry.position < start && !entry.isObsolete(now)) {
-                List<Entry> keyReleases = keys.get(entry.key);
+                List<SentRelease> keyReleases = keys.get(entry.key);
                 if (keyReleases != null) {
                     keyReleases.add(entry);
                 } else if (keys.size() < maxKeys) {
@@ -233,9 +223,9 @@ final class RecentReleasesForReplay {
      *
      * @param onPrimary whether the check was conclusive, which a read-only replica's answer may not be
      */
-    synchronized void onReleasesChecked(KeyBatchToCheck round, List<Entry> releases, boolean onPrimary) {
+    synchronized void onReleasesChecked(KeyBatchToCheck round, List<SentRelease> releases, boolean onPrimary) {
         long endOfWindow = clock.nanoTime() + RETENTION_NANOS;
-        for (Entry release : releases) {
+        for (SentRelease release : releases) {
             // The primary no longer has the lock, so the release need not be kept until the key's expiry. But a
             // failover may be about to replace that primary, so keep it a while for the next pass. Only ever shorten
             // that time, or frequent reconnects would repeat the check forever.
