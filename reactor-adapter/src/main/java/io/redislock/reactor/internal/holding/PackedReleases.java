@@ -14,11 +14,13 @@ import java.util.function.Consumer;
 final class PackedReleases {
 
     private static final int BLOCK_SIZE = 64;
+    /** A block keeps the text of its dropped releases, so very long keys must not share one. */
+    private static final int FULL_CHARACTERS = 16_384;
 
     private final Deque<Block> oldestFirst = new ArrayDeque<>();
 
     void add(SentRelease release) {
-        if (oldestFirst.isEmpty() || oldestFirst.getLast().end == BLOCK_SIZE) {
+        if (oldestFirst.isEmpty() || oldestFirst.getLast().isFull()) {
             oldestFirst.addLast(new Block());
         }
         oldestFirst.getLast().add(release);
@@ -71,6 +73,10 @@ final class PackedReleases {
         private final AtomicBoolean[] valueKnown = new AtomicBoolean[BLOCK_SIZE];
         private int start;
         private int end;
+
+        boolean isFull() {
+            return end == BLOCK_SIZE || text.length() > FULL_CHARACTERS;
+        }
 
         void add(SentRelease release) {
             valueStart[end] = text.append(release.key.onTheWire()).length();

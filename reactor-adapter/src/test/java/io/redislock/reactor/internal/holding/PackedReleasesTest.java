@@ -41,7 +41,7 @@ class PackedReleasesTest {
 
     private static SentRelease newRelease(Random random) {
         LockOptions options = LockOptions.defaults().permits(1 + random.nextInt(3));
-        String name = "€".repeat(random.nextInt(2)) + random.nextInt();
+        String name = "€".repeat(random.nextInt(2) * random.nextInt(1000)) + random.nextInt();
         LockKey key = LockKey.of("shop:".repeat(random.nextInt(2)), name).with(SharingMode.of(options));
         SentRelease release = new SentRelease(key, Long.toHexString(random.nextLong()), new AtomicBoolean(),
                 random.nextLong(), random.nextInt(100_000));
