@@ -170,7 +170,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     public Mono<LockInfo> inspect(String key) {
         LockKey lockKey = lockKey(key);
         return Mono.deferContextual(context -> {
-            DrainHold.beginIfPresent(context, closing);
+            DrainHold.beginIfPresent(context, closing, signals.scheduler());
             return signals.publishOrReleaseIfCancelled(lockKey,
                     new InspectCall(store, time, closing, notes, table, lockKey, defaults)::createLockInfoSource);
         });

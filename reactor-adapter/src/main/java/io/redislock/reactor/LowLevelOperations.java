@@ -104,7 +104,8 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
             call = attempt;
             leases.excludeValueFromReplay(key, value);
             CallContext caller = CallContext.of(context);
-            boolean nested = DrainHold.beginIfPresent(context, closing) || caller.isInsideRunningWork();
+            boolean nested = DrainHold.beginIfPresent(context, closing, signals.scheduler())
+                    || caller.isInsideRunningWork();
             return closing.mustRejectAcquisition(nested)
                     ? refusal(key, nested ? null : caller.enclosingRunningScope(), context)
                     : attempt.admitAndSend(table.admission(), key,

@@ -3,6 +3,8 @@ package io.redislock.reactor.internal.holding;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
+import reactor.core.publisher.Mono;
+import reactor.core.scheduler.Scheduler;
 import reactor.util.context.ContextView;
 
 /**
@@ -22,13 +24,24 @@ public final class DrainHold implements Disposable {
     private boolean disposed;
     @GuardedBy("this")
     private boolean tooLate;
+    private volatile @Nullable Scheduler scheduler;
 
     /** Returns whether the context has a hold for which the drain waits. */
-    public static boolean beginIfPresent(ContextView context, ShutdownPhaseTracker ofLocks) {
-        return context.<DrainHold>getOrEmpty(DrainHold.class).filter(hold -> hold.begin(ofLocks)).isPresent();
+    public static boolean beginIfPresent(ContextView context, ShutdownPhaseTracker ofLocks,
+            @Nullable Scheduler configured) {
+        return context.<DrainHold>getOrEmpty(DrainHold.class).filter(hold -> hold.begin(ofLocks, configured))
+                .isPresent();
     }
 
-    private synchronized boolean begin(ShutdownPhaseTracker ofLocks) {
+    /** Emits on the configured scheduler of those locks, or at once without one. A cancel interrupts nothing. */
+    public Mono<Boolean> moveToScheduler() {
+        Scheduler configured = scheduler;
+        return configured == null ? Mono.just(true)
+                : Mono.create(sink -> configured.schedule(() -> sink.success(true)));
+    }
+
+    private synchronized boolean begin(ShutdownPhaseTracker ofLocks, @Nullable Scheduler configured) {
+        scheduler = configured;
         shutdown = ofLocks;
         if (pending == null && needed && !disposed) {
             pending = ofLocks.delayDrain();

@@ -4,6 +4,7 @@ import io.lettuce.core.RedisClient
 import io.lettuce.core.ScanArgs
 import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.spring.boot.Locked
+import io.redislock.testsupport.Await
 import java.time.Clock
 import java.time.Duration
 import java.time.ZoneOffset
@@ -133,20 +134,23 @@ internal class SchedulerSettingsTest : JobInstances() {
     fun tickOutlastsAQueueOfTheLocksSchedulerThatIsLongerThanItsClaim() {
         val pool = Executors.newSingleThreadScheduledExecutor { Thread(it, "busy") }
         AutoCloseable(pool::shutdownNow).closedAfterwards()
-        val busy = Schedulers.fromExecutor { pool.schedule(it, 3200, TimeUnit.MILLISECONDS) }
-        val locks = ReactiveRedisLocks.builder(RedisClient.create(redis.uri()).closedAfterwards()).scheduler(busy)
-            .build()
-        AutoCloseable { locks.close().block() }.closedAfterwards()
+        val busy = Schedulers.fromExecutor { pool.schedule(it, 3500, TimeUnit.MILLISECONDS) }
+        val client = RedisClient.create(redis.uri()).closedAfterwards()
         val threads = CopyOnWriteArrayList<String>()
         work.step = Mono.fromCallable { threads.add(Thread.currentThread().name) }
-        val instance = start(OfMono::class.java) {
-            beanFactory.registerSingleton("locks", locks)
-            aroundEachRun { job -> job.also { threads.add(Thread.currentThread().name) } }
+        val instances = List(3) {
+            val locks = ReactiveRedisLocks.builder(client).scheduler(busy).build()
+            AutoCloseable { locks.close().block() }.closedAfterwards()
+            start(OfMono::class.java) {
+                beanFactory.registerSingleton("locks", locks)
+                aroundEachRun { job -> job.also { threads.add(Thread.currentThread().name) } }
+            }
         }
 
-        instance.trigger()
+        instances.forEach(Instance::trigger)
 
-        instance.awaitOutcomes("ran")
+        Await.until("each has an outcome") { instances.all { it.outcomes().isNotEmpty() } }
+        assertThat(instances.flatMap(Instance::outcomes)).containsExactlyInAnyOrder("ran", "elsewhere", "elsewhere")
         assertThat(threads).containsExactly("busy", "busy")
     }
 

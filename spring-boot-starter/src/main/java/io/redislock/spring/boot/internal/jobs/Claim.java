@@ -23,15 +23,15 @@ import reactor.util.context.Context;
  *
  * <p>Operations run one after another, and are never cancelled, because a renewal that came late would shorten a final
  * claim. One that fails may still have changed a key, so each attempt has a value of its own, and releases the last.
- *
- * <p>A reply goes to the locks' configured scheduler only if the job's advice or work follows it. A provisional claim
- * would expire in that scheduler's queue.
+ * Their replies bypass the locks' configured scheduler, in whose queue a provisional claim could expire.
  */
 final class Claim {
 
     enum Status { OURS, PROVISIONAL, FINAL, FREE, UNKNOWN }
 
     static final Duration LEASE = Duration.ofSeconds(3);
+    /** A loser that looked sooner would find the claim provisional, and compete for Redis with the winners. */
+    private static final Duration WINNERS_USUAL_TIME = Duration.ofMillis(200);
 
     private final ReactiveRedisLocks locks;
     private final List<String> keys;
@@ -62,7 +62,8 @@ final class Claim {
     }
 
     Mono<Status> take() {
-        return inTurn(() -> takeAll(true).flatMap(won -> won ? Mono.just(Status.OURS) : read()));
+        return inTurn(() -> takeAll().flatMap(won -> won ? Mono.just(Status.OURS)
+                : Mono.delay(WINNERS_USUAL_TIME).then(read())));
     }
 
     /** Gives up this instance's own claim first. */
@@ -72,7 +73,7 @@ final class Claim {
 
     /** Emits false if another instance has taken the claim over. */
     Mono<Boolean> renew() {
-        return inTurn(() -> kept || taken == 0 ? Mono.just(true) : hold(LEASE, false));
+        return inTurn(() -> kept || taken == 0 ? Mono.just(true) : hold(LEASE));
     }
 
     /**
@@ -81,7 +82,7 @@ final class Claim {
      * @param keep asked once Redis has made the claim final, and before any other operation runs
      */
     Mono<Boolean> makeFinal(Duration life, BooleanSupplier keep) {
-        return inTurn(() -> kept ? Mono.just(false) : hold(life, true).map(held -> {
+        return inTurn(() -> kept ? Mono.just(false) : hold(life).map(held -> {
             kept = held && keep.getAsBoolean();
             return kept;
         }));
@@ -93,37 +94,32 @@ final class Claim {
     }
 
     /** A claim that has expired is taken again, if it is still free. */
-    private Mono<Boolean> hold(Duration life, boolean jobFollows) {
-        Mono<Boolean> extended = Flux.fromIterable(keys)
-                .concatMap(key -> forJobIfLast(jobFollows, key, locks.extend(key, value, life)))
+    private Mono<Boolean> hold(Duration life) {
+        Mono<Boolean> extended = Flux.fromIterable(keys).concatMap(key -> locks.extend(key, value, life))
                 .all(Boolean::booleanValue);
-        return (taken == keys.size() ? extended : Mono.just(false)).flatMap(held -> held ? Mono.just(true)
-                : takeAll(false).flatMap(won -> won ? extended : Mono.just(false)));
+        return (taken == keys.size() ? extended : Mono.just(false))
+                .flatMap(held -> held ? Mono.just(true) : takeAll().flatMap(won -> won ? extended : Mono.just(false)));
     }
 
-    private Mono<Boolean> takeAll(boolean jobFollows) {
+    private Mono<Boolean> takeAll() {
         return releaseAll().then(Mono.defer(() -> {
             value = id + "-" + attempts.incrementAndGet() + " " + claimant;
-            return takeFrom(0, jobFollows);
+            return takeFrom(0);
         }));
     }
 
-    private Mono<Boolean> takeFrom(int index, boolean jobFollows) {
+    private Mono<Boolean> takeFrom(int index) {
         if (kept || index == keys.size()) {
             return Mono.just(!kept);
         }
         taken = index + 1;
-        return forJobIfLast(jobFollows, keys.get(index), locks.take(keys.get(index), value, LEASE)).flatMap(won -> {
+        return locks.take(keys.get(index), value, LEASE).flatMap(won -> {
             if (won) {
-                return takeFrom(index + 1, jobFollows);
+                return takeFrom(index + 1);
             }
             taken = index;
             return releaseAll().thenReturn(false);
         });
-    }
-
-    private Mono<Boolean> forJobIfLast(boolean jobFollows, String key, Mono<Boolean> command) {
-        return jobFollows && key.equals(keys.get(keys.size() - 1)) ? command.contextWrite(marked -> context) : command;
     }
 
     private Mono<Void> releaseAll() {

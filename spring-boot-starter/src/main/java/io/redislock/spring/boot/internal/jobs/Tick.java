@@ -6,6 +6,8 @@ import io.redislock.LockOptions;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.holding.DrainHold;
 import io.redislock.reactor.internal.work.EnclosingWork;
+import io.redislock.reactor.internal.work.SingleLockGuard;
+import io.redislock.reactor.internal.work.WorkProtocol;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.jobs.Claim.Status;
 import java.time.Duration;
@@ -141,7 +143,8 @@ public final class Tick {
                 .flatMap(due -> mustYield() ? Mono.just(false) : claim.renew().onErrorReturn(true));
         return Flux.using(() -> renewal.repeat(() -> isIn(State.CLAIMED)).all(Boolean::booleanValue)
                                 .filter(held -> !held).subscribe(lost -> yieldClaim()),
-                        renewing -> job.takeUntilOther(yielded.asMono()), Disposable::dispose)
+                        renewing -> drain.moveToScheduler().flatMapMany(moved -> job).takeUntilOther(yielded.asMono()),
+                        Disposable::dispose)
                 .onErrorComplete(failure -> !isIn(State.BEGUN) && isAboutTheLock(obstacle))
                 .concatWith(Mono.defer(this::afterAdvice));
     }
@@ -182,7 +185,8 @@ public final class Tick {
         return Flux.from(locking.apply(repeated ? options : options.waitAtMost(times.waitLeft()), lock -> {
             held.set(lock);
             return repeated ? work.apply(lock)
-                    : begin(lock, advice).flatMapMany(begun -> runPostponed(work, lock));
+                    : begin(lock, advice).flatMap(begun -> drain.moveToScheduler())
+                            .flatMapMany(moved -> runPostponed(work, lock));
         })).doOnComplete(() -> end.accept(TickOutcome.RAN, null))
                 .doOnCancel(() -> end.accept(TickOutcome.CUT_OFF, null))
                 .doOnError(failure -> end.accept(held.get() != null && held.get().loss().isPresent()
@@ -191,8 +195,8 @@ public final class Tick {
 
     /**
      * The work begins at a reply from Redis, instead of inside {@code withLock}. It needs what {@code withLock} does
-     * for the part of the work that runs at once: the lock stays held until that part has returned, and a fatal error,
-     * which Reactor throws instead of signalling it, ends the work.
+     * for the part of the work that runs at once: the lock is checked before that part, and stays held until it has
+     * returned. A fatal error, which Reactor throws instead of signalling it, ends the work.
      */
     private static Flux<Object> runPostponed(Function<RedisLock, ? extends Publisher<?>> work, RedisLock lock) {
         return new Flux<>() {
@@ -201,7 +205,10 @@ public final class Tick {
                 EnclosingWork scope = Objects.requireNonNull(WorkScope.current(actual.currentContext()));
                 Disposable running = scope.deferRelease();
                 try {
-                    Flux.defer(() -> Flux.<Object>from(work.apply(lock))).subscribe(actual);
+                    Flux.defer(() -> {
+                        WorkProtocol.requireHeld(new SingleLockGuard(lock));
+                        return Flux.<Object>from(work.apply(lock));
+                    }).subscribe(actual);
                 } catch (Throwable fatal) {
                     actual.onError(fatal);
                 } finally {

@@ -32,7 +32,7 @@ class CancelledTickTest {
         }
         ReactiveRedisLocks locks = mock();
         when(locks.take(any(), any(), any())).thenReturn(Mono.deferContextual(context -> {
-            DrainHold.beginIfPresent(context, shutdown);
+            DrainHold.beginIfPresent(context, shutdown, null);
             return Mono.never();
         }));
         DrainHold drain = new DrainHold();
