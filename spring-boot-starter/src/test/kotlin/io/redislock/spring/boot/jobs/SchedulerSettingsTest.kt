@@ -14,6 +14,7 @@ import java.util.TimeZone
 import java.util.concurrent.CopyOnWriteArrayList
 import java.util.concurrent.Executors
 import java.util.concurrent.TimeUnit
+import java.util.concurrent.atomic.AtomicInteger
 import java.util.function.Supplier
 import org.assertj.core.api.Assertions.assertThat
 import org.junit.jupiter.api.Tag
@@ -152,6 +153,28 @@ internal class SchedulerSettingsTest : JobInstances() {
         Await.until("each has an outcome") { instances.all { it.outcomes().isNotEmpty() } }
         assertThat(instances.flatMap(Instance::outcomes)).containsExactlyInAnyOrder("ran", "elsewhere", "elsewhere")
         assertThat(threads).containsExactly("busy", "busy")
+    }
+
+    @Test
+    fun stoppingInstanceKeepsItsPlaceInTheQueueOfTheLocksScheduler() {
+        val pool = Executors.newSingleThreadScheduledExecutor()
+        AutoCloseable(pool::shutdownNow).closedAfterwards()
+        val passes = AtomicInteger()
+        val busy = Schedulers.fromExecutor {
+            pool.schedule(it, if (passes.incrementAndGet() == 1) 2000L else 0L, TimeUnit.MILLISECONDS)
+        }
+        val locks = ReactiveRedisLocks.builder(RedisClient.create(redis.uri()).closedAfterwards()).scheduler(busy)
+            .build()
+        var passesBeforeTheWork = 0
+        work.step = Mono.fromRunnable<Unit> { passesBeforeTheWork = passes.get() }
+        val instance = start(OfMono::class.java) { beanFactory.registerSingleton("locks", locks) }
+        instance.trigger()
+        Await.until("the advice is queued") { passes.get() == 1 }
+
+        locks.close().block(Await.PATIENCE)
+
+        instance.awaitOutcomes("ran")
+        assertThat(passesBeforeTheWork).isEqualTo(3)
     }
 
     private fun awaitClaimOf(expected: ZonedDateTime) {

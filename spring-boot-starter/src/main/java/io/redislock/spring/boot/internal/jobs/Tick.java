@@ -62,6 +62,8 @@ public final class Tick {
     /** Is new for each run of the advice, and so tells those runs apart. */
     private volatile Sinks.Empty<Void> yielded = Sinks.empty();
     private volatile @Nullable Object adviceThatBegan;
+    /** Whether the locks' scheduler has kept the advice waiting. A yield would put it at the end of that queue. */
+    private volatile boolean queued;
     /** Why the work has not begun. It is recorded at the lock, because advice may hide or wrap an error. */
     private volatile @Nullable Throwable obstacle;
     /** How the last run of the work has ended. Advice may repeat the work. */
@@ -139,12 +141,13 @@ public final class Tick {
     }
 
     private Flux<Object> asWinner(Flux<Object> job) {
-        Mono<Boolean> renewal = Mono.delay(RENEWAL_INTERVAL)
+        AtomicBoolean advised = new AtomicBoolean();
+        Mono<Boolean> renewal = Mono.delay(RENEWAL_INTERVAL).doOnNext(due -> queued = queued || !advised.get())
                 .flatMap(due -> mustYield() ? Mono.just(false) : claim.renew().onErrorReturn(true));
         return Flux.using(() -> renewal.repeat(() -> isIn(State.CLAIMED)).all(Boolean::booleanValue)
                                 .filter(held -> !held).subscribe(lost -> yieldClaim()),
-                        renewing -> drain.moveToScheduler().flatMapMany(moved -> job).takeUntilOther(yielded.asMono()),
-                        Disposable::dispose)
+                        renewing -> drain.moveToScheduler().doOnNext(advised::set).flatMapMany(moved -> job)
+                                .takeUntilOther(yielded.asMono()), Disposable::dispose)
                 .onErrorComplete(failure -> !isIn(State.BEGUN) && isAboutTheLock(obstacle))
                 .concatWith(Mono.defer(this::afterAdvice));
     }
@@ -252,7 +255,7 @@ public final class Tick {
     }
 
     private synchronized boolean mustYield() {
-        return times.noticeStop() && times.mayOthersClaim() || times.isNextTickDue();
+        return times.noticeStop() && times.mayOthersClaim() && !queued || times.isNextTickDue();
     }
 
     private void yieldClaim() {
