@@ -62,7 +62,7 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
     private static final CallContext EMPTY = new CallContext(null, null, false, null, false, false);
 
     /** What the starter knows about the next call. Its work does not inherit that. */
-    private enum NextCall { HAS_SINGLE_RESULT, SKIPS_IF_BUSY }
+    private enum NextCall { HAS_SINGLE_RESULT, SKIPS_IF_BUSY, MOVES_TO_SCHEDULER }
 
     /** Lets the acquisition of one key report to its multi-key call, or abort it. Each key has its own instance. */
     public interface MultiKeyCallbacks {
@@ -155,6 +155,15 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
         return caller.hasKey(NextCall.SKIPS_IF_BUSY);
     }
 
+    /** Says that the next call's work moves to the configured scheduler itself, so its grant need not queue there. */
+    public static Context withOwnMoveToScheduler(Context caller) {
+        return caller.put(NextCall.MOVES_TO_SCHEDULER, true);
+    }
+
+    static boolean movesToScheduler(ContextView caller) {
+        return caller.hasKey(NextCall.MOVES_TO_SCHEDULER);
+    }
+
     public static Context withUsingWhenOwnership(Context acquiring) {
         CallContext call = of(acquiring);
         return new CallContext(call.inheritedScope, call.acquiringScope, true, call.multiKeyCallbacks,
@@ -205,8 +214,8 @@ public record CallContext(@Nullable WorkScope inheritedScope, @Nullable WorkScop
     static Context withWorkScope(Context caller, WorkScope scope) {
         Context unowned = withoutUsingWhenOwnership(caller);
         CallContext call = of(unowned);
-        Context work =
-                unowned.put(WorkScope.class, scope).delete(NextCall.HAS_SINGLE_RESULT).delete(NextCall.SKIPS_IF_BUSY);
+        Context work = unowned.put(WorkScope.class, scope).delete(NextCall.HAS_SINGLE_RESULT)
+                .delete(NextCall.SKIPS_IF_BUSY).delete(NextCall.MOVES_TO_SCHEDULER);
         // The work must not inherit awaitedByRunningWork, or a background task that outlives it could still acquire
         // locks during the drain. The work's own calls are admitted anyway.
         return call.awaitedByRunningWork

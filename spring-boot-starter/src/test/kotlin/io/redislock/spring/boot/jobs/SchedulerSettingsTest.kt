@@ -156,25 +156,28 @@ internal class SchedulerSettingsTest : JobInstances() {
     }
 
     @Test
-    fun stoppingInstanceKeepsItsPlaceInTheQueueOfTheLocksScheduler() {
-        val pool = Executors.newSingleThreadScheduledExecutor()
-        AutoCloseable(pool::shutdownNow).closedAfterwards()
+    fun tickQueuesOnTheLocksSchedulerOnlyForItsAdviceAndItsWork() {
         val passes = AtomicInteger()
-        val busy = Schedulers.fromExecutor {
-            pool.schedule(it, if (passes.incrementAndGet() == 1) 2000L else 0L, TimeUnit.MILLISECONDS)
+        val counting = Schedulers.fromExecutor {
+            passes.incrementAndGet()
+            Thread(it, "configured").start()
         }
-        val locks = ReactiveRedisLocks.builder(RedisClient.create(redis.uri()).closedAfterwards()).scheduler(busy)
+        val locks = ReactiveRedisLocks.builder(RedisClient.create(redis.uri()).closedAfterwards()).scheduler(counting)
             .build()
-        var passesBeforeTheWork = 0
-        work.step = Mono.fromRunnable<Unit> { passesBeforeTheWork = passes.get() }
-        val instance = start(OfMono::class.java) { beanFactory.registerSingleton("locks", locks) }
-        instance.trigger()
-        Await.until("the advice is queued") { passes.get() == 1 }
+        AutoCloseable { locks.close().block() }.closedAfterwards()
+        val seen = CopyOnWriteArrayList<String>()
+        val note: (String) -> Unit = { seen += "$it ${passes.get()} ${Thread.currentThread().name}" }
+        work.step = Mono.fromCallable { note("work") }
+            .then(locks.withLock("item") { Mono.fromCallable { note("nested") } })
+        val instance = start(OfMono::class.java) {
+            beanFactory.registerSingleton("locks", locks)
+            aroundEachRun { job -> job.also { note("advice") } }
+        }
 
-        locks.close().block(Await.PATIENCE)
+        instance.trigger()
 
         instance.awaitOutcomes("ran")
-        assertThat(passesBeforeTheWork).isEqualTo(3)
+        assertThat(seen).containsExactly("advice 1 configured", "work 2 configured", "nested 3 configured")
     }
 
     private fun awaitClaimOf(expected: ZonedDateTime) {

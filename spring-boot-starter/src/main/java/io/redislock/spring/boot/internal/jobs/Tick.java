@@ -5,6 +5,7 @@ import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.holding.DrainHold;
+import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EnclosingWork;
 import io.redislock.reactor.internal.work.SingleLockGuard;
 import io.redislock.reactor.internal.work.WorkProtocol;
@@ -62,8 +63,6 @@ public final class Tick {
     /** Is new for each run of the advice, and so tells those runs apart. */
     private volatile Sinks.Empty<Void> yielded = Sinks.empty();
     private volatile @Nullable Object adviceThatBegan;
-    /** Whether the locks' scheduler has kept the advice waiting. A yield would put it at the end of that queue. */
-    private volatile boolean queued;
     /** Why the work has not begun. It is recorded at the lock, because advice may hide or wrap an error. */
     private volatile @Nullable Throwable obstacle;
     /** How the last run of the work has ended. Advice may repeat the work. */
@@ -141,13 +140,12 @@ public final class Tick {
     }
 
     private Flux<Object> asWinner(Flux<Object> job) {
-        AtomicBoolean advised = new AtomicBoolean();
-        Mono<Boolean> renewal = Mono.delay(RENEWAL_INTERVAL).doOnNext(due -> queued = queued || !advised.get())
+        Mono<Boolean> renewal = Mono.delay(RENEWAL_INTERVAL)
                 .flatMap(due -> mustYield() ? Mono.just(false) : claim.renew().onErrorReturn(true));
         return Flux.using(() -> renewal.repeat(() -> isIn(State.CLAIMED)).all(Boolean::booleanValue)
                                 .filter(held -> !held).subscribe(lost -> yieldClaim()),
-                        renewing -> drain.moveToScheduler().doOnNext(advised::set).flatMapMany(moved -> job)
-                                .takeUntilOther(yielded.asMono()), Disposable::dispose)
+                        renewing -> drain.moveToScheduler().flatMapMany(moved -> job).takeUntilOther(yielded.asMono()),
+                        Disposable::dispose)
                 .onErrorComplete(failure -> !isIn(State.BEGUN) && isAboutTheLock(obstacle))
                 .concatWith(Mono.defer(this::afterAdvice));
     }
@@ -190,7 +188,10 @@ public final class Tick {
             return repeated ? work.apply(lock)
                     : begin(lock, advice).flatMap(begun -> drain.moveToScheduler())
                             .flatMapMany(moved -> runPostponed(work, lock));
-        })).doOnComplete(() -> end.accept(TickOutcome.RAN, null))
+        })).contextWrite(caller -> repeated ? caller : CallContext.withOwnMoveToScheduler(caller))
+                .onErrorResume(failure -> !repeated && held.get() == null,
+                        failure -> drain.moveToScheduler().then(Mono.error(failure)))
+                .doOnComplete(() -> end.accept(TickOutcome.RAN, null))
                 .doOnCancel(() -> end.accept(TickOutcome.CUT_OFF, null))
                 .doOnError(failure -> end.accept(held.get() != null && held.get().loss().isPresent()
                         ? TickOutcome.CUT_OFF : TickOutcome.FAILED, failure));
@@ -255,7 +256,7 @@ public final class Tick {
     }
 
     private synchronized boolean mustYield() {
-        return times.noticeStop() && times.mayOthersClaim() && !queued || times.isNextTickDue();
+        return times.noticeStop() && times.mayOthersClaim() || times.isNextTickDue();
     }
 
     private void yieldClaim() {
