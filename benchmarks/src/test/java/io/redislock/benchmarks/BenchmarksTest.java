@@ -138,8 +138,8 @@ class BenchmarksTest {
     void anEndpointIsComparedWithItsUnlockedTwin() {
         assertThat(benchmarks.run("endpoint", "--seconds", "1")).isZero();
 
-        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(19)
-                .contains("of unlocked", "p99", "reactive-redis-lock", "redisson");
+        assertThat(out.toString(StandardCharsets.UTF_8)).hasLineCount(39)
+                .contains("of unlocked", "p99", "50% of", "90% of", "reactive-redis-lock", "redisson");
     }
 
     @Test
