@@ -189,6 +189,7 @@ public final class Tick {
                     : begin(lock, advice).flatMap(begun -> drain.moveToScheduler())
                             .flatMapMany(moved -> runPostponed(work, lock));
         })).contextWrite(caller -> repeated ? caller : CallContext.withOwnMoveToScheduler(caller))
+                // A failed acquisition bypasses the scheduler too, but the advice that handles it may block.
                 .onErrorResume(failure -> !repeated && held.get() == null,
                         failure -> drain.moveToScheduler().then(Mono.error(failure)))
                 .doOnComplete(() -> end.accept(TickOutcome.RAN, null))
