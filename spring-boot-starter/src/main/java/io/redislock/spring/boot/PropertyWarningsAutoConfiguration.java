@@ -7,6 +7,7 @@ import io.redislock.spring.boot.internal.connection.CommandObservationPredicate;
 import io.redislock.spring.boot.internal.connection.ConnectionProperties;
 import io.redislock.spring.boot.internal.connection.LocksLifecycle;
 import io.redislock.spring.boot.internal.properties.BooleanForNumberErrorRewriter;
+import io.redislock.spring.boot.internal.properties.DisplacedJedisCheck;
 import io.redislock.spring.boot.internal.properties.PropertyNameWarnings;
 import io.redislock.spring.boot.internal.properties.PropertyValueChecks;
 import java.lang.reflect.Parameter;
@@ -27,6 +28,7 @@ import org.springframework.boot.context.properties.bind.Binder;
 import org.springframework.boot.context.properties.bind.DataObjectPropertyName;
 import org.springframework.boot.context.properties.source.ConfigurationPropertyName;
 import org.springframework.context.ApplicationContext;
+import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 import org.springframework.context.annotation.Import;
@@ -45,10 +47,10 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
 
     private final Environment environment;
     private final ObjectProvider<RedisLockProperties> properties;
-    private final ApplicationContext context;
+    private final ConfigurableApplicationContext context;
 
     PropertyWarningsAutoConfiguration(Environment environment, ObjectProvider<RedisLockProperties> properties,
-            ApplicationContext context) {
+            ConfigurableApplicationContext context) {
         this.environment = environment;
         this.properties = properties;
         this.context = context;
@@ -67,6 +69,7 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
 
     @Override
     public void afterPropertiesSet() {
+        DisplacedJedisCheck.check(context.getBeanFactory(), environment);
         if (!new BooleanPropertyCondition.LocksEnabled().isEnabled(environment)) {
             LOG.warn("Locks are disabled by redislock.enabled: @Locked methods run without a lock.");
             return;
@@ -102,8 +105,9 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
 
     private void warnIfUrlUnused() {
         ConnectionProperties connection = new ConnectionProperties(environment);
-        boolean used = Stream.iterate(context, Objects::nonNull, ApplicationContext::getParent).anyMatch(owner ->
-                owner.containsLocalBean(LocksLifecycle.BEAN_NAME) && connection.hasSameUrlAs(owner.getEnvironment()));
+        boolean used = Stream.<ApplicationContext>iterate(context, Objects::nonNull, ApplicationContext::getParent)
+                .anyMatch(owner -> owner.containsLocalBean(LocksLifecycle.BEAN_NAME)
+                        && connection.hasSameUrlAs(owner.getEnvironment()));
         if (connection.isAnySet() && !used && !context.containsBean(InMemoryLocksConfiguration.BEAN_NAME)) {
             LOG.warn("redislock.connection.url is unused: it does not apply to a ReactiveRedisLocks bean that the "
                     + "application or a parent context defines.");

@@ -23,7 +23,8 @@ import reactor.core.scheduler.Schedulers;
  * are unavailable until Redis is reached.
  * @param problemDetails Whether WebFlux answers the errors of locks with problem details.
  * @param blockingWork Whether work under locks may block its thread: it then starts on Schedulers.boundedElastic().
- * @param keyPrefix Put before every key on the server.
+ * @param keyPrefix Put before every key on the server. Required if the locks use the server of Spring Data Redis,
+ * but may be empty.
  * @param instanceName Name under which other instances see this one as a holder. Unless set, application@host:pid.
  * @param revokeEndpoint Whether DELETE on the redislocks endpoint revokes a lock that this instance holds.
  * @param observeCommands Whether the Redis commands of locks are observed, where Lettuce observes commands.

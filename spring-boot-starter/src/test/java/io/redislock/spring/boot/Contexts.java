@@ -1,6 +1,7 @@
 package io.redislock.spring.boot;
 
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 
 import io.redislock.testsupport.RedisServer;
@@ -10,6 +11,7 @@ import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.boot.test.util.TestPropertyValues;
 import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
+import org.springframework.core.env.MapPropertySource;
 import org.springframework.util.ClassUtils;
 
 /** Application contexts with the auto-configuration and what it builds on, on whichever Spring Boot is there. */
@@ -30,7 +32,8 @@ public final class Contexts {
 
     /** Without an address of Redis. */
     public static ApplicationContextRunner runner() {
-        return new ApplicationContextRunner().withConfiguration(AutoConfigurations.of(configurations()));
+        return new ApplicationContextRunner().withConfiguration(AutoConfigurations.of(configurations()))
+                .withInitializer(Contexts::defaultToEmptyPrefix);
     }
 
     /** Without a drain, because tests leave endless work behind. */
@@ -47,10 +50,17 @@ public final class Contexts {
     public static ConfigurableApplicationContext start(RedisServer redis, Class<?> beans, String... properties) {
         AnnotationConfigApplicationContext context = new AnnotationConfigApplicationContext();
         TestPropertyValues.of(propertiesFor(redis)).and(NO_DRAIN).and(properties).applyTo(context);
+        defaultToEmptyPrefix(context);
         context.register(beans);
         context.register(Configurations.getClasses(AutoConfigurations.of(configurations())));
         context.refresh();
         return context;
+    }
+
+    /** Any other source of properties overrides it. */
+    public static void defaultToEmptyPrefix(ConfigurableApplicationContext context) {
+        context.getEnvironment().getPropertySources()
+                .addLast(new MapPropertySource("emptyPrefix", Map.of("redislock.key-prefix", "")));
     }
 
     private static String[] propertiesFor(RedisServer redis) {

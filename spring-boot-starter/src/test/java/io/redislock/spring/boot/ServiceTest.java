@@ -209,7 +209,7 @@ class ServiceTest {
         return new SpringApplicationBuilder(Service.class)
                 .properties("server.port=0", "spring.main.banner-mode=off",
                         "spring.data.redis.host=127.0.0.1", "spring.data.redis.port=" + redis.port(),
-                        "spring.data.redis.repositories.enabled=false",
+                        "spring.data.redis.repositories.enabled=false", "redislock.key-prefix=",
                         "spring.autoconfigure.exclude=org.redisson.spring.starter.RedissonAutoConfigurationV2,"
                                 + "org.redisson.spring.starter.RedissonAutoConfigurationV4",
                         "management.endpoint.health.show-details=always",

@@ -9,6 +9,7 @@ import io.micrometer.core.instrument.observation.DefaultMeterObservationHandler;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import io.micrometer.observation.ObservationRegistry;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.spring.boot.Contexts;
 import io.redislock.spring.boot.RedisLockAutoConfiguration;
 import io.redislock.testsupport.RedisServer;
 import java.time.Duration;
@@ -94,6 +95,7 @@ final class CachingApplication implements AutoCloseable {
         context.registerBean(ObservationRegistry.class, () -> observations);
         context.registerBean(MeterRegistry.class, () -> meters);
         TestPropertyValues.of(properties).and("redislock.command-timeout=1m").applyTo(context);
+        Contexts.defaultToEmptyPrefix(context);
         context.register(RedisLockAutoConfiguration.class);
         context.refresh();
     }

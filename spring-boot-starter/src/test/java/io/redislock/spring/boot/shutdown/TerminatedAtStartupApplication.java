@@ -51,7 +51,8 @@ class TerminatedAtStartupApplication implements SmartLifecycle, ApplicationRunne
     }
 
     public static void main(String[] args) {
-        new SpringApplicationBuilder(TerminatedAtStartupApplication.class).web(WebApplicationType.NONE).run(args);
+        new SpringApplicationBuilder(TerminatedAtStartupApplication.class).web(WebApplicationType.NONE)
+                .properties("redislock.key-prefix=").run(args);
     }
 
     @Bean

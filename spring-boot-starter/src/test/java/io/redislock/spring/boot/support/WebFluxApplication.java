@@ -24,7 +24,7 @@ public class WebFluxApplication {
                 .initializers(beans)
                 .properties("server.address=127.0.0.1", "server.port=0", "spring.main.banner-mode=off",
                         "spring.data.redis.url=" + RedisServer.shared().uri(), "redislock.command-timeout=1m",
-                        "spring.data.redis.repositories.enabled=false",
+                        "spring.data.redis.repositories.enabled=false", "redislock.key-prefix=",
                         "spring.autoconfigure.exclude=org.redisson.spring.starter.RedissonAutoConfigurationV2,"
                                 + "org.redisson.spring.starter.RedissonAutoConfigurationV4")
                 .properties(properties)

@@ -32,23 +32,23 @@ public final class LettuceSource implements RedisSource {
     private static final String CONFIGURATION = "configuration";
 
     private final LettuceConnectionFactory factory;
-    private final String settings;
+    private final boolean ofApplication;
     /** Kept for threads that must not call the factory, whose proxy may wait for a refresh. */
     private volatile String address = "";
 
-    private LettuceSource(LettuceConnectionFactory factory, String settings) {
+    private LettuceSource(LettuceConnectionFactory factory, boolean ofApplication) {
         this.factory = factory;
-        this.settings = settings;
+        this.ofApplication = ofApplication;
     }
 
     /** The Redis that the rest of the application uses too. */
     public static LettuceSource ofApplication(LettuceConnectionFactory factory) {
-        return new LettuceSource(factory, "spring.data.redis");
+        return new LettuceSource(factory, true);
     }
 
     /** The Redis of the factory that has the locks' qualifier. */
     public static LettuceSource ofLocksAlone(LettuceConnectionFactory factory) {
-        return new LettuceSource(factory, "the bean with @RedisLockConnectionFactory");
+        return new LettuceSource(factory, false);
     }
 
     @Override
@@ -91,7 +91,12 @@ public final class LettuceSource implements RedisSource {
 
     @Override
     public String settings() {
-        return settings;
+        return ofApplication ? "spring.data.redis" : "the bean with @RedisLockConnectionFactory";
+    }
+
+    @Override
+    public boolean holdsApplicationData() {
+        return ofApplication;
     }
 
     private String readAddress() {

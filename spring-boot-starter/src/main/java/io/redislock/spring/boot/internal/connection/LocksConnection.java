@@ -149,7 +149,7 @@ public final class LocksConnection {
     }
 
     /** The run that records a CDS or AOT cache ends after the refresh, and usually has no Redis. */
-    private static boolean isTrainingRun() {
+    static boolean isTrainingRun() {
         return DefaultLifecycleProcessor.ON_REFRESH_VALUE.equalsIgnoreCase(
                 SpringProperties.getProperty(DefaultLifecycleProcessor.EXIT_PROPERTY_NAME));
     }

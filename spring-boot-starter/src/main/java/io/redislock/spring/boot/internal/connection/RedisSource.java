@@ -25,6 +25,11 @@ public interface RedisSource extends ApplicationRedisClientSource {
     /** Where the address and the credentials are configured, for messages. */
     String settings();
 
+    /** Whether the application is known to keep its own data on this server. */
+    default boolean holdsApplicationData() {
+        return false;
+    }
+
     /** Starts this source, and returns a builder of locks that follow it to any later client. */
     default ReactiveRedisLocks.Builder builder() {
         AbstractRedisClient client = start();
