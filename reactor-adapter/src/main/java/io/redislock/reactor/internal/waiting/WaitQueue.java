@@ -16,6 +16,8 @@ final class WaitQueue {
 
     /** Bounds the time of one script, and the releases after an attempt without an answer. */
     private static final int MOST_IN_ONE_ATTEMPT = 64;
+    /** The due time of a waiter that is outside the queue, unless it has left during a retry delay. */
+    private static final long NO_RETRY_DELAY = 0;
     private static final Comparator<Waiter> BY_TURN = (one, other) -> one.rank() == other.rank()
             ? Long.compare(one.arrival, other.arrival) : other.rank() - one.rank();
     private static final Comparator<Waiter> BY_DUE_TIME = (one, other) -> one.dueNanos == other.dueNanos
@@ -29,7 +31,7 @@ final class WaitQueue {
     private long arrivals;
     private long shortestTimeoutNanos = Long.MAX_VALUE;
 
-    /** To be followed by {@link #await}. */
+    /** To be followed by {@link #resumeRetryDelay} or {@link #await}. */
     void add(Waiter waiter) {
         shortestTimeoutNanos = Math.min(shortestTimeoutNanos, waiter.timeoutNanos());
         waiter.arrival = ++arrivals;
@@ -42,7 +44,7 @@ final class WaitQueue {
             return false;
         }
         line.remove(waiter);
-        move(waiter, Waiter.State.OUTSIDE, Nanos.NEVER);
+        move(waiter, Waiter.State.OUTSIDE, waiter.state == Waiter.State.SCHEDULED ? waiter.dueNanos : NO_RETRY_DELAY);
         return true;
     }
 
@@ -82,6 +84,18 @@ final class WaitQueue {
     /** Uses up a retry. */
     void schedule(Waiter waiter, long now) {
         move(waiter, Waiter.State.SCHEDULED, waiter.takeRetry(now));
+    }
+
+    /**
+     * Returns whether the waiter is back from an {@link OutageWait} within the retry delay that it left in. It then
+     * sleeps on, because it has already used up that retry, and an early attempt would shorten its wait.
+     */
+    boolean resumeRetryDelay(Waiter waiter, long now) {
+        if (waiter.dueNanos <= now) {
+            return false;
+        }
+        move(waiter, Waiter.State.SCHEDULED, waiter.dueNanos);
+        return true;
     }
 
     void idle(Waiter waiter) {
