@@ -38,7 +38,8 @@ class SimulationTest {
         "88000845, a lost release comes before hundreds of locks that the failover loses whole",
         "113000173, a Redlock reader that does not wait splits the votes of slow servers",
         "304081913719, a Redlock release waits behind a slow server's renewal",
-        "150000008, a failover interrupts the last retry delay of a nested call"})
+        "150000008, a failover interrupts the last retry delay of a nested call",
+        "150001480, a late reply brings a token from before a flush to a later call"})
     @Tag("slow")
     void rareRaceBreaksNoRule(String seed, String race) throws Exception {
         assertThat(simulate("seed=" + seed)).as(race).last().asString().endsWith(" 0 rules broken");
