@@ -2,9 +2,12 @@ package io.redislock.spring.boot;
 
 import java.net.http.HttpResponse;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
 import org.springframework.beans.factory.ObjectProvider;
 import org.springframework.beans.factory.annotation.Value;
 import org.springframework.boot.autoconfigure.EnableAutoConfiguration;
@@ -21,7 +24,8 @@ import reactor.core.publisher.Mono;
 /** The application of {@link AheadOfTimeTest}: starts, prints what it answers to three requests, and ends. */
 @Configuration(proxyBeanMethods = false)
 @EnableAutoConfiguration
-@Import({AheadOfTimeService.Orders.class, AheadOfTimeService.Payments.class, LocalWeb.class})
+@Import({AheadOfTimeService.Orders.class, AheadOfTimeService.Payments.class, AheadOfTimeService.Relay.class,
+    LocalWeb.class})
 public class AheadOfTimeService {
 
     public static void main(String[] args) throws Exception {
@@ -35,6 +39,7 @@ public class AheadOfTimeService {
                 HttpResponse<String> answer = LocalWeb.get(service, path);
                 System.out.println(path + ": " + answer.statusCode() + " " + answer.body());
             }
+            System.out.println("has a term: " + service.getBean(Relay.class).hasTerm.get(30, TimeUnit.SECONDS));
         }
     }
 
@@ -50,6 +55,16 @@ public class AheadOfTimeService {
         @Locked("'job'")
         public Mono<Void> get() {
             return Mono.empty();
+        }
+    }
+
+    static class Relay {
+
+        private final CompletableFuture<Boolean> hasTerm = new CompletableFuture<>();
+
+        @Leader("${relay:aot-relay}")
+        Mono<Void> relayForever() {
+            return RedisLock.current().hasElement().doOnNext(hasTerm::complete).then(Mono.never());
         }
     }
 

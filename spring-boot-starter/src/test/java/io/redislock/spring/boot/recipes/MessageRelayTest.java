@@ -54,7 +54,7 @@ class MessageRelayTest {
     }
 
     @Test
-    void failedBatchDoesNotEndTheTerm() {
+    void failedBatchIsFollowedByANewTerm() {
         withInstance(leader -> {
             CompletableFuture<Void> batch = leader.awaitBatch(1);
             String owner = leader.locks.query("outbox").block(PATIENCE);
@@ -62,7 +62,7 @@ class MessageRelayTest {
             batch.completeExceptionally(new IOException("The broker is down"));
 
             leader.awaitBatch(2);
-            assertThat(leader.locks.query("outbox").block(PATIENCE)).isEqualTo(owner);
+            assertThat(leader.locks.query("outbox").block(PATIENCE)).isNotNull().isNotEqualTo(owner);
         });
     }
 
@@ -75,6 +75,25 @@ class MessageRelayTest {
 
             leader.awaitBatch(2);
             assertThat(batch).isCancelled();
+        });
+    }
+
+    @Test
+    void flagFollowsTheTerm() {
+        withInstance(leader -> {
+            MessageRelay relay = leader.context.getBean(MessageRelay.class);
+            leader.awaitBatch(1);
+            assertThat(relay.isLeading()).isTrue();
+            withInstance(successor -> {
+                Await.until("the successor waits", () -> !successor.locks.inUse().waiting().isEmpty());
+                assertThat(successor.context.getBean(MessageRelay.class).isLeading()).isFalse();
+
+                leader.locks.query("outbox").flatMap(owner -> leader.locks.release("outbox", owner)).block(PATIENCE);
+
+                successor.awaitBatch(1);
+                assertThat(successor.context.getBean(MessageRelay.class).isLeading()).isTrue();
+                Await.until("the old leader's flag is cleared", () -> !relay.isLeading());
+            });
         });
     }
 

@@ -1,17 +1,10 @@
 package io.redislock.spring.boot.recipes
 
 import io.redislock.reactor.ReactiveRedisLocks
-import io.redislock.reactor.whileLeaderAndAwait
 import io.redislock.reactor.withLockAndAwait
+import io.redislock.spring.boot.Leader
 import kotlin.time.Duration.Companion.seconds
-import kotlinx.coroutines.CoroutineScope
-import kotlinx.coroutines.Dispatchers
-import kotlinx.coroutines.Job
 import kotlinx.coroutines.delay
-import kotlinx.coroutines.ensureActive
-import kotlinx.coroutines.launch
-import org.slf4j.LoggerFactory
-import org.springframework.context.SmartLifecycle
 import org.springframework.stereotype.Component
 
 fun interface Outbox {
@@ -20,32 +13,22 @@ fun interface Outbox {
 
 // snippet: kotlin-leader
 @Component
-class OutboxRelay(private val locks: ReactiveRedisLocks, private val outbox: Outbox) : SmartLifecycle {
-    private val log = LoggerFactory.getLogger(javaClass)
-    private val leader = locks.defaults().name("leader")
+class OutboxRelay(private val locks: ReactiveRedisLocks, private val outbox: Outbox) {
+    @Volatile private var leading = false
 
-    @Volatile private var candidacy: Job? = null
-
-    override fun start() {
-        candidacy = CoroutineScope(Dispatchers.Default).launch {
-            locks.whileLeaderAndAwait("outbox", leader) {
-                while (true) {
-                    try {
-                        locks.withLockAndAwait("outbox", leader.reentrant().finishOnCancel()) { outbox.sendBatch() }
-                    } catch (e: Exception) {
-                        ensureActive() // throws if the term has ended
-                        log.error("Batch failed", e)
-                    }
-                    delay(1.seconds)
-                }
+    @Leader("outbox")
+    suspend fun relay() {
+        leading = true
+        try {
+            while (true) {
+                locks.withLockAndAwait("outbox", locks.defaults().reentrant().finishOnCancel()) { outbox.sendBatch() }
+                delay(1.seconds)
             }
+        } finally {
+            leading = false
         }
     }
 
-    override fun stop() {
-        candidacy?.cancel()
-    }
-
-    override fun isRunning() = candidacy?.isActive == true
+    fun isLeading() = leading
 }
 // end

@@ -31,7 +31,7 @@ internal class OutboxRelayShutdownTest {
 
     @AfterEach
     fun noBatchHasFailed(log: CapturedOutput) {
-        assertThat(FlushedLog.read(log)).doesNotContain("Batch failed")
+        assertThat(FlushedLog.read(log)).doesNotContain("@Leader on")
     }
 
     @Test

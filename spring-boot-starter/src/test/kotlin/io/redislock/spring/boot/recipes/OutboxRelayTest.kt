@@ -1,5 +1,6 @@
 package io.redislock.spring.boot.recipes
 
+import io.redislock.spring.boot.RedisLockAutoConfiguration
 import io.redislock.test.InMemoryLocks
 import io.redislock.testsupport.Await
 import java.io.IOException
@@ -17,7 +18,7 @@ import org.springframework.boot.builder.SpringApplicationBuilder
 import org.springframework.context.ApplicationContextInitializer
 import org.springframework.context.ConfigurableApplicationContext
 
-/** Runs the leader of the manual's Kotlin page. The locks outlive each application, so only the bean can stop it. */
+/** Runs the leader of the manual's Kotlin page. The locks outlive each application, so only the context stops it. */
 internal class OutboxRelayTest {
     private val locks = InMemoryLocks()
     private val batches = AtomicInteger()
@@ -67,8 +68,22 @@ internal class OutboxRelayTest {
         }
     }
 
+    @Test
+    fun flagFollowsTheTerm() {
+        start { awaitCancellation() }.use { context ->
+            val relay = context.getBean(OutboxRelay::class.java)
+            Await.until("the flag is set", relay::isLeading)
+
+            locks.makeBusy("outbox")
+            Await.until("the flag is cleared") { !relay.isLeading() }
+
+            locks.makeFree("outbox")
+            Await.until("the flag is set again", relay::isLeading)
+        }
+    }
+
     private fun start(outbox: Outbox): ConfigurableApplicationContext =
-        SpringApplicationBuilder(OutboxRelay::class.java)
+        SpringApplicationBuilder(OutboxRelay::class.java, RedisLockAutoConfiguration::class.java)
             .web(WebApplicationType.NONE)
             .bannerMode(Banner.Mode.OFF)
             .initializers(

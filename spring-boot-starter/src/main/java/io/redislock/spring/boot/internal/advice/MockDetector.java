@@ -15,7 +15,12 @@ public final class MockDetector {
     }
 
     public static boolean isMock(Object bean) {
-        return isMockitoMock(bean) || isMockKMock(bean);
+        return askMockito(bean, "isMock") || isMockKMock(bean, true);
+    }
+
+    /** A spy runs the real methods. */
+    public static boolean isMockButNoSpy(Object bean) {
+        return askMockito(bean, "isMock") && !askMockito(bean, "isSpy") || isMockKMock(bean, false);
     }
 
     /**
@@ -27,21 +32,21 @@ public final class MockDetector {
         return beans.containsLocalBean(BEAN_OVERRIDE_REGISTRY_NAME) && beans.containsBeanDefinition(name);
     }
 
-    private static boolean isMockitoMock(Object bean) {
+    private static boolean askMockito(Object bean, String question) {
         try {
             Method details = ClassUtils.forName("org.mockito.Mockito", null).getMethod("mockingDetails", Object.class);
-            return (Boolean) details.getReturnType().getMethod("isMock").invoke(details.invoke(null, bean));
+            return (Boolean) details.getReturnType().getMethod(question).invoke(details.invoke(null, bean));
         } catch (ReflectiveOperationException absent) {
             return false;
         }
     }
 
-    private static boolean isMockKMock(Object bean) {
+    private static boolean isMockKMock(Object bean, boolean orSpy) {
         try {
             Method isMock = ClassUtils.forName("io.mockk.MockKKt", null).getMethod("isMockKMock", Object.class,
                     boolean.class, boolean.class, boolean.class, boolean.class, boolean.class);
-            // The two arguments that are true make isMockKMock recognize regular mocks and spies.
-            return (Boolean) isMock.invoke(null, bean, true, true, false, false, false);
+            // The first two flags make isMockKMock recognize regular mocks and spies.
+            return (Boolean) isMock.invoke(null, bean, true, orSpy, false, false, false);
         } catch (ReflectiveOperationException absent) {
             return false;
         }

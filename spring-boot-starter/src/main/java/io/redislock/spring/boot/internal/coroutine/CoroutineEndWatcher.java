@@ -4,11 +4,14 @@ import io.redislock.reactor.internal.work.CoroutineThreadMarker;
 import io.redislock.reactor.internal.work.EnclosingWork;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.reactor.internal.work.WorkTracker;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import kotlin.Unit;
 import kotlin.coroutines.AbstractCoroutineContextElement;
 import kotlin.coroutines.CoroutineContext;
+import kotlinx.coroutines.CoroutineScope;
 import kotlinx.coroutines.Job;
 import kotlinx.coroutines.JobKt;
 import kotlinx.coroutines.ThreadContextElement;
@@ -38,10 +41,13 @@ final class CoroutineEndWatcher extends AbstractCoroutineContextElement
 
     private final AtomicBoolean started = new AtomicBoolean();
     private final ContextView subscriberContext;
+    /** The watched jobs that have not ended, or {@code null} if only the first job is watched. */
+    private final @Nullable Set<Job> rootJobs;
 
-    private CoroutineEndWatcher(ContextView subscriberContext) {
+    private CoroutineEndWatcher(ContextView subscriberContext, boolean throughProxies) {
         super(KEY);
         this.subscriberContext = subscriberContext;
+        this.rootJobs = throughProxies ? ConcurrentHashMap.newKeySet() : null;
     }
 
     /**
@@ -50,11 +56,20 @@ final class CoroutineEndWatcher extends AbstractCoroutineContextElement
      */
     static Flux<Object> runDeferringRelease(CoroutineContext caller,
             Function<CoroutineContext, Publisher<?>> coroutine) {
+        return runDeferringRelease(caller, false, coroutine);
+    }
+
+    /**
+     * A Spring proxy runs a suspending function in a new coroutine, which has its caller's context but no parent, so a
+     * cancelled caller does not wait for it. With {@code throughProxies}, the release waits for such coroutines too.
+     */
+    static Flux<Object> runDeferringRelease(CoroutineContext caller, boolean throughProxies,
+            Function<CoroutineContext, Publisher<?>> coroutine) {
         return new Flux<>() {
             @Override
             public void subscribe(CoreSubscriber<? super Object> actual) {
                 CoroutineEndWatcher element =
-                        new CoroutineEndWatcher(actual.currentContext());
+                        new CoroutineEndWatcher(actual.currentContext(), throughProxies);
                 // With Dispatchers.Unconfined, the coroutine starts inside subscribe(). A cancel just before
                 // updateThreadContext could release the lock although the coroutine is about to run. This hold closes
                 // that gap.
@@ -70,11 +85,14 @@ final class CoroutineEndWatcher extends AbstractCoroutineContextElement
 
     @Override
     public @Nullable WorkScope updateThreadContext(CoroutineContext context) {
-        if (started.compareAndSet(false, true)) {
+        if (beginsToWatch(context)) {
             Job job = JobKt.getJob(context);
             Disposable hold = holdAndRegister(scope -> scope.deferRelease(job::isCancelled));
             job.invokeOnCompletion(cause -> {
                 hold.dispose();
+                if (rootJobs != null) {
+                    rootJobs.remove(job);
+                }
                 return Unit.INSTANCE;
             });
         }
@@ -85,6 +103,15 @@ final class CoroutineEndWatcher extends AbstractCoroutineContextElement
     @Override
     public void restoreThreadContext(CoroutineContext context, @Nullable WorkScope before) {
         CoroutineThreadMarker.swapCurrent(before);
+    }
+
+    private boolean beginsToWatch(CoroutineContext context) {
+        if (rootJobs == null) {
+            return started.compareAndSet(false, true);
+        }
+        Job job = context.get(Job.Key);
+        // A coroutine's job is also its scope. Other jobs, such as NonCancellable, may never end.
+        return job instanceof CoroutineScope && job.getParent() == null && rootJobs.add(job);
     }
 
     private Disposable holdAndRegister(Function<EnclosingWork, Disposable> holdScope) {

@@ -1,13 +1,17 @@
 package io.redislock.spring.boot.internal.coroutine;
 
+import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Method;
 import java.util.Objects;
 
 import kotlin.coroutines.Continuation;
 import kotlin.coroutines.CoroutineContext;
 import kotlin.coroutines.EmptyCoroutineContext;
+import kotlin.jvm.functions.Function1;
+import kotlinx.coroutines.Dispatchers;
 import kotlinx.coroutines.flow.Flow;
 import kotlinx.coroutines.flow.FlowKt;
+import kotlinx.coroutines.reactive.ReactiveFlowKt;
 import org.aopalliance.intercept.MethodInvocation;
 import org.reactivestreams.Publisher;
 import org.springframework.core.KotlinDetector;
@@ -64,6 +68,26 @@ public final class CoroutineInvocations {
                 throw sneakyThrow(thrown);
             }
         }, context);
+    }
+
+    /**
+     * Calls a function without parameters on {@code Dispatchers.Default}, and collects the flow or publisher that it
+     * may return. The release of the lock is deferred until the function has ended, even if {@code bean} is a proxy.
+     */
+    public static Flux<Object> invokeInNewCoroutine(Method method, Object bean) {
+        Function1<Continuation<? super Object>, Object> call = continuation -> {
+            try {
+                return method.getParameterCount() == 0 ? method.invoke(bean) : method.invoke(bean, continuation);
+            } catch (ReflectiveOperationException failed) {
+                throw sneakyThrow(
+                        failed instanceof InvocationTargetException thrown ? thrown.getTargetException() : failed);
+            }
+        };
+        Flow<Object> work = FlowKt.flatMapConcat(FlowKt.asFlow(call), (result, next) ->
+                result instanceof Publisher<?> publisher ? ReactiveFlowKt.asFlow(publisher)
+                        : result instanceof Flow<?> flow ? flow : FlowKt.emptyFlow());
+        return CoroutineEndWatcher.runDeferringRelease(Dispatchers.getDefault(), true,
+                context -> FlowFluxConverter.toFlux(() -> work, context));
     }
 
     /** Kotlin has no checked exceptions, so its callers expect the original exception, unwrapped. */
