@@ -57,8 +57,9 @@ public final class LeaderLifecycle implements SmartInitializingSingleton, SmartL
         try {
             return beans.getBeanProvider(ReactiveRedisLocks.class).getObject();
         } catch (NoSuchBeanDefinitionException noneOrSeveral) {
-            throw method.refusal(noneOrSeveral.getMessage(), "Set redislock.connection.url, or define one primary "
-                    + "ReactiveRedisLocks bean. In tests, set redislock.in-memory=true.");
+            throw method.refusal("there is no ReactiveRedisLocks bean, or Spring cannot choose among several",
+                    "Set redislock.connection.url, or define one primary bean of that type. In tests, set "
+                            + "redislock.in-memory=true.");
         }
     }
 
