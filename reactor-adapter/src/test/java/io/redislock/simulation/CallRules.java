@@ -10,6 +10,7 @@ import io.redislock.LockUnavailableException;
 import io.redislock.simulation.Call.Form;
 import io.redislock.simulation.History.Injected;
 import io.redislock.simulation.Scenario.Feature;
+import java.time.Duration;
 
 /** Checks each call by itself: when and how it ended, and whether its work was stopped for a reason. */
 record CallRules(Scenario scenario, History history) {
@@ -47,7 +48,7 @@ record CallRules(Scenario scenario, History history) {
                 + (call.options.maxRetries() == Long.MAX_VALUE ? 0 : call.options.maxRetries())
                 + (scenario.has(Feature.REDLOCK) ? call.keys.size() : 0); // a split vote is repeated
         // In a burst, even a call that does not wait may queue locally for one timeout.
-        long wait = Math.max(call.mostPatience(), scenario.has(Feature.SURGE) ? timeout : 0);
+        long wait = Math.max(longestWait(call), scenario.has(Feature.SURGE) ? timeout : 0);
         long due = call.began + wait + commands * timeout;
         if (call.outer != null && call.outer.form == Form.LEADER && call.instance.closeStartedAt < due) {
             due = Math.max(due, call.outer.workEnded); // a leader's job waits out the drain
@@ -62,6 +63,21 @@ record CallRules(Scenario scenario, History history) {
                     "releases");
         }
         requireByDeadline(Rule.ENDS_IN_TIME, call, Math.min(call.ended, call.cancelled), NEVER - 1, "goes on");
+    }
+
+    /**
+     * A nested call rides out an outage without using up retries, for at most the sum of their delays. Only
+     * {@code waitAtMost} bounds its whole wait.
+     */
+    private long longestWait(Call call) {
+        long patience = call.mostPatience();
+        if (call.outer == null || outermost(call).form == Form.LEADER) {
+            return patience;
+        }
+        long limit = call.options.waitAtMost().map(Duration::toNanos).orElse(NEVER);
+        return Math.min(limit, patience + history.faults.stream()
+                .filter(fault -> fault.fault().isOutage() && fault.from() < call.waitEnded() && fault.to() > call.began)
+                .mapToLong(fault -> Math.min(patience, fault.to() - Math.max(fault.from(), call.began))).sum());
     }
 
     private void checkError(Call call) {

@@ -42,6 +42,15 @@ enum Fault {
         return this == DELETED_KEY || this == FLUSH || this == EMPTY_RESTART || this == FAILOVER;
     }
 
+    /** Whether it can make an attempt fail or time out. */
+    boolean isOutage() {
+        return switch (this) {
+            case DELAY, LATE_COMMANDS, LATE_REPLIES, LOST_REPLIES, DUPLICATES, DISCONNECT, REFUSAL, EMPTY_RESTART,
+                    FAILOVER -> true;
+            default -> false;
+        };
+    }
+
     private static void revoke(SimulatedWorld world, SeededRandom random) {
         List<Call> working = world.history.calls.stream()
                 .filter(call -> !call.locks.isEmpty() && call.workEnded > world.loop.now()).toList();

@@ -39,7 +39,8 @@ class SimulationTest {
         "113000173, a Redlock reader that does not wait splits the votes of slow servers",
         "304081913719, a Redlock release waits behind a slow server's renewal",
         "150000008, a failover interrupts the last retry delay of a nested call",
-        "150001480, a late reply brings a token from before a flush to a later call"})
+        "150001480, a late reply brings a token from before a flush to a later call",
+        "150021423, a nested call rides out a long failover after it has used some of its retries"})
     @Tag("slow")
     void rareRaceBreaksNoRule(String seed, String race) throws Exception {
         assertThat(simulate("seed=" + seed)).as(race).last().asString().endsWith(" 0 rules broken");
