@@ -61,8 +61,8 @@ public final class LeaderElection {
     private Mono<RedisLock> acquireFencedOrFallBack(Mono<RedisLock> unfenced) {
         return Mono.defer(() -> locks.acquireOrFail(key, options.fenced()))
                 .onErrorResume(Unavailable::isDenied, denied -> unfenced.doOnNext(lock -> LOCK_LOG.warn(
-                        "The leader of {} has no fencing token: the Redis user lacks the permissions for fenced locks",
-                        WireText.shown(key))))
+                        "The leader of {} has no fencing token: the Redis user lacks the permissions for fenced locks, "
+                                + "or the server does not let scripts call TIME", WireText.shown(key))))
                 .onErrorResume(IllegalArgumentException.class, unsupported -> unfenced);
     }
 

@@ -2,9 +2,12 @@ package io.redislock.reactor.internal.lettuce.command;
 
 import io.redislock.internal.protocol.KeyChange;
 import io.redislock.reactor.internal.store.Unavailable;
+import java.util.regex.Pattern;
 
 /** What to do about an error that Redis answers, where the error alone does not say it. */
 public final class ErrorHint {
+
+    private static final Pattern BARRED_FROM_SCRIPTS = Pattern.compile(RedisErrorKind.BARRED_FROM_SCRIPTS);
 
     private ErrorHint() {
     }
@@ -27,6 +30,10 @@ public final class ErrorHint {
         }
         if (error.contains("'asking'")) {
             return ". Grant +asking, or locks are unavailable while their slot migrates: see ACL SETUSER";
+        }
+        if (BARRED_FROM_SCRIPTS.matcher(error).find()) {
+            return ". This server does not let scripts call a command. Usually that is TIME, which only fencing tokens "
+                    + "need, so do without fenced()";
         }
         if (kind == RedisErrorKind.DENIED) {
             return (error.startsWith("NOPERM") ? "" : " (NOPERM)")

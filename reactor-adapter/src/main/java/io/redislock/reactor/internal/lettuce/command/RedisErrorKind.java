@@ -21,8 +21,11 @@ public enum RedisErrorKind {
      */
     UNSUPPORTED("(?i)^(ERR )?((unknown|unsupported) (sub)?command|syntax error|wrong number of arguments"
             + "|command (\\S+ )?(is )?not (allowed|available|supported))"),
-    /** For a command in a script, Redis 6.2 and 7.0 say "The user executing", and later versions "ACL failure". */
-    DENIED("^NOPERM|The user executing the script|ACL failure in script"),
+    /**
+     * For a command in a script, Redis 6.2 and 7.0 say "The user executing", and later versions "ACL failure". A server
+     * can also bar a command from all scripts.
+     */
+    DENIED("^NOPERM|The user executing the script|ACL failure in script|" + RedisErrorKind.BARRED_FROM_SCRIPTS),
     /**
      * This pattern and the next three allow a prefix, because Redis 6.2 puts text of its own before the error of a
      * command in a script.
@@ -43,6 +46,8 @@ public enum RedisErrorKind {
     PRECONDITION_FAILED("^(NOAUTH|CROSSSLOT) |^ERR (the last fencing token|this is the key of a fenced lock)"),
     /** An unrecognized error. The command may even have run, for example if a proxy gave up waiting for it. */
     OTHER("");
+
+    static final String BARRED_FROM_SCRIPTS = "command is not allowed from script|Unknown Redis command called from";
 
     private static final Pattern SCRIPT_LINE = Pattern.compile("user_script:(\\d{1,9})");
     private static final Pattern WRITE_CALL = Pattern.compile("call\\('(?!(GET|PTTL|EXISTS|TIME)')");

@@ -25,7 +25,8 @@ class RedisErrorKindTest {
             CANNOT_STORE    | ERR Error running script (call to f_0): @user_script:1: @user_script: 1: -OOM command not
             PRECONDITION_FAILED | NOAUTH Authentication required.
             OTHER           | ERR Connection timed out
-            OTHER           | ERR This Redis command is not allowed from script script: 0, on @user_script:9.
+            DENIED          | ERR This Redis command is not allowed from script script: 0, on @user_script:9.
+            DENIED          | ERR Error running script: @user_script: 9: Unknown Redis command called from Lua script
             """)
     void similarRepliesAreToldApart(RedisErrorKind kind, String reply) {
         assertThat(RedisErrorKind.of(reply)).isEqualTo(kind);
