@@ -20,7 +20,7 @@ public final class LockLostException extends RedisLockException {
      * @param reason why the lock was lost
      */
     public LockLostException(String key, LockLoss reason) {
-        this(key, reason, false, describe(reason) + (reason == LockLoss.MAX_HOLD_REACHED ? ", or was revoked" : ""));
+        this(key, reason, false, describe(reason, ", or was revoked"));
     }
 
     /**
@@ -29,7 +29,7 @@ public final class LockLostException extends RedisLockException {
      * @param revoked whether a revocation was the cause
      */
     public LockLostException(String key, LockLoss reason, boolean revoked) {
-        this(key, reason, revoked, revoked ? "it was revoked" : describe(reason));
+        this(key, reason, revoked, revoked ? "it was revoked" : describe(reason, ""));
     }
 
     private LockLostException(String key, LockLoss reason, boolean revoked, String cause) {
@@ -48,12 +48,14 @@ public final class LockLostException extends RedisLockException {
         return revoked;
     }
 
-    private static String describe(LockLoss reason) {
+    private static String describe(LockLoss reason, String orRevoked) {
         return reason + switch (reason) {
             case EXPIRED -> ", its deadline passed without an extension";
             case DELETED -> ", its key was gone before its time; another owner may have been at work at the same time";
             case TAKEN_OVER -> ", its key is another owner's, who may have been at work at the same time";
-            case MAX_HOLD_REACHED -> ", it was held for as long as autoRenew allows";
+            case MAX_HOLD_REACHED -> ", it was held for as long as autoRenew allows" + orRevoked + ". To allow more "
+                    + "time, raise autoRenew, or the timeout of a transaction that keeps the lock. For work that never "
+                    + "ends, elect a leader with whileLeader, or with @Leader in Spring Boot";
             case CLOSED -> ", the locks were closed and their drain timeout was over. To let work finish, set "
                     + "the builder's drainTimeout, or redislock.drain-timeout in Spring Boot, to more than the work "
                     + "takes";

@@ -170,8 +170,8 @@ public final class LockOptions {
      * Renews the lease while it is held, at a third of the expiry, until it is released or this time has passed since
      * it was acquired; then it is lost as {@link LockLoss#MAX_HOLD_REACHED}.
      *
-     * <p>A lock around work, as {@code withLock} or {@code usingWhen} has it, is renewed by default, for an hour at
-     * most. A lock that is acquired by itself is not: it lasts one expiry, unless it is extended by hand.
+     * <p>A lock around work, as {@code withLock} or {@code RedisLock.usingWhen} has it, is renewed by default, for an
+     * hour at most. A lock that is acquired by itself is not: it lasts one expiry, unless it is extended by hand.
      *
      * @param maxHold positive: a bound on work that never ends
      * @return a changed copy

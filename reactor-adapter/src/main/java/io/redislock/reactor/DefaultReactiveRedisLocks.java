@@ -200,6 +200,8 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     }
 
     private Mono<Void> drainAndClose(Drain drain, LocksSettings settings) {
+        closing.usingWhens().startRecording();
+        holds.recordUsingWhensForDrain();
         Disposable streams = drain.forStreams().equals(drain.timeout()) ? Disposables.disposed()
                 : time.delayThenLeaveTimerThread(drain.forStreams())
                         .concatWith(time.delayThenLeaveTimerThread(Drain.CHECK_INTERVAL).repeat())

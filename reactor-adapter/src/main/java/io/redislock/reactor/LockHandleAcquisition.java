@@ -21,12 +21,12 @@ import io.redislock.reactor.internal.work.EnclosingRequest;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
 import io.redislock.reactor.internal.work.LeaderTerm;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
+import io.redislock.reactor.internal.work.SubscriberChain;
 import io.redislock.reactor.internal.work.UpcomingWork;
 import io.redislock.reactor.internal.work.WorkKind;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
-import reactor.core.CoreSubscriber;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
@@ -47,18 +47,14 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
 
     @Override
     public Mono<RedisLock> run() {
-        return new Mono<>() {
-            @Override
-            public void subscribe(CoreSubscriber<? super RedisLock> subscriber) {
-                Mono.defer(() -> start(subscriber.currentContext(), subscriber)).subscribe(subscriber);
-            }
-        };
+        return SubscriberChain.defer(subscriber -> Mono.defer(() -> start(subscriber.currentContext(), subscriber)));
     }
 
     private Mono<RedisLock> start(ContextView context, Object subscriber) {
         CallContext call = CallContext.of(context);
         boolean inWork = call.isInsideRunningWork();
-        boolean nested = inWork || AcquisitionInOwners.transactions().keepsLease(context, subscriber);
+        boolean nested = inWork || AcquisitionInOwners.transactions().keepsLease(context, subscriber)
+                || shutdown.usingWhens().haveMade(context, subscriber);
         UpcomingWork acquiringScope = call.acquiringScope();
         if (acquiringScope != null) {
             acquiringScope.setClockAndShutdownCheck(engine, nested);

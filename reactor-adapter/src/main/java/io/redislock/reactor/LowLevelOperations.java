@@ -27,6 +27,7 @@ import io.redislock.reactor.internal.waiting.LockTable;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.ExpectedLockDeletionMarker;
 import io.redislock.reactor.internal.work.LeaderTerm;
+import io.redislock.reactor.internal.work.SubscriberChain;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -64,6 +65,12 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
 
         @Override
         public Mono<Boolean> run() {
+            return SubscriberChain.defer(subscriber -> closing.usingWhens()
+                    .haveMade(subscriber.currentContext(), subscriber)
+                    ? take().contextWrite(CallContext::asAwaitedByRunningWork) : take());
+        }
+
+        private Mono<Boolean> take() {
             return Mono.deferContextual(context -> reported(CallKind.WRITE, key, sentAfterHoldBack(context, null))
                     .doOnNext(answer -> leases.excludeValueFromReplay(key, value))
                     .map(answer -> taken(key, answer))

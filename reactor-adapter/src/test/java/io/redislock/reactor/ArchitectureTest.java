@@ -202,6 +202,7 @@ class ArchitectureTest {
     void reflectionIsOnlyWhereNativeImagesAreToldOfIt() {
         noClasses().that().doNotHaveFullyQualifiedName(INTERNAL + "lettuce.connection.HiddenField")
                 .and().doNotHaveFullyQualifiedName(INTERNAL + "spare.SpareThreadPoolRegistry")
+                .and().doNotHaveFullyQualifiedName(INTERNAL + "work.UsingWhenStage")
                 // reads only fields of the application's hooks, and does without those that an image lacks
                 .and().haveNameNotMatching(INTERNAL + "work.SubscriberChain(\\$1)?")
                 .should().dependOnClassesThat(resideInAPackage("java.lang.reflect"))

@@ -3,7 +3,6 @@ package io.redislock.reactor.work;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.micrometer.observation.ObservationRegistry;
-import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
@@ -97,8 +96,10 @@ class ReactorUsingWhenTest {
             virtual.pass(STEP.multipliedBy(3));
 
             assertThat(held).isCompletedWithValue(List.of(true, true, false));
-            assertThat(log.naming("key")).singleElement().asString()
-                    .contains("WARN", "EXPIRED", "was not renewed", "noRenewal()", "autoRenew", "cache()");
+            assertThat(log.naming("key")).satisfiesExactly(
+                    loss -> assertThat(loss)
+                            .contains("WARN", "EXPIRED", "was not renewed", "noRenewal()", "autoRenew", "cache()"),
+                    work -> assertThat(work).contains("ERROR", "still runs"));
         }
     }
 
@@ -175,21 +176,6 @@ class ReactorUsingWhenTest {
         virtual.pass(Duration.ofHours(3));
 
         assertThat(held).isCompletedWithValue(true);
-    }
-
-    @Test
-    void renewalEndsAfterAnHourAndTheWarningSaysSo() {
-        try (LoggedLines log = new LoggedLines()) {
-            CompletableFuture<LockLoss> loss =
-                    Mono.usingWhen(locks.acquire("key"), RedisLock::lost, RedisLock::release).toFuture();
-
-            virtual.pass(Duration.ofHours(1));
-            assertThat(loss).isNotDone();
-            virtual.pass(Duration.ofSeconds(30));
-
-            assertThat(loss).isCompletedWithValue(LockLoss.EXPIRED);
-            assertThat(log.naming("key")).singleElement().asString().contains("for an hour", "autoRenew");
-        }
     }
 
     private void assertHeldThroughout(Mono<List<Boolean>> call) {

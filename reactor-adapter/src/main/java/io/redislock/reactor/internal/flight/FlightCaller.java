@@ -8,6 +8,7 @@ import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.CallerLookup;
 import java.time.Duration;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
@@ -24,11 +25,12 @@ final class FlightCaller<T> {
 
     private final SingleFlightRegistry flightRegistry;
     private final ValueLookupAndComputation<T> loader;
-    private final boolean nested;
+    /** The work of Reactor's {@code usingWhen} is recognized only once closing has begun. */
+    private final BooleanSupplier nested;
     private final MonoSink<Mono<T>> sink;
     private final Disposable.Composite waitResources = Disposables.composite();
 
-    FlightCaller(SingleFlightRegistry flightRegistry, ValueLookupAndComputation<T> loader, boolean nested,
+    FlightCaller(SingleFlightRegistry flightRegistry, ValueLookupAndComputation<T> loader, BooleanSupplier nested,
             MonoSink<Mono<T>> sink) {
         this.flightRegistry = flightRegistry;
         this.loader = loader;
@@ -41,7 +43,7 @@ final class FlightCaller<T> {
     }
 
     boolean isCalledFromLockedWork() {
-        return nested;
+        return nested.getAsBoolean();
     }
 
     Context context() {
@@ -59,8 +61,8 @@ final class FlightCaller<T> {
      */
     Disposable admitAsPending(LockKey key, int callersAhead) {
         AdmissionControl admission = flightRegistry.admission;
-        AdmissionControl.CallOrigin origin =
-                AdmissionControl.CallOrigin.ofAcquisition(nested || CallContext.of(context()).hasAdmissionPriority());
+        AdmissionControl.CallOrigin origin = AdmissionControl.CallOrigin.ofAcquisition(
+                isCalledFromLockedWork() || CallContext.of(context()).hasAdmissionPriority());
         try {
             AdmissionControl.PendingCallCategory slot = admission.admit(key, loader.options(), origin, callersAhead,
                     AdmissionControl.PendingCallCategory.FLIGHT_JOINER);

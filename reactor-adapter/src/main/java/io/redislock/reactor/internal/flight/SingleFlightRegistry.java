@@ -11,8 +11,10 @@ import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.usingwhen.UsingWhenLocksToRelease;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EnclosingLocks;
+import io.redislock.reactor.internal.work.SubscriberChain;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BooleanSupplier;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -43,19 +45,20 @@ public final class SingleFlightRegistry {
 
     <T> Mono<T> lookUpOrJoinFlight(ValueLookupAndComputation<T> loader,
             ValueLookupAndComputation.LockRunner<T> lockRunner, LockKey key) {
-        return signals.publishOnScheduler(key, Mono.deferContextual(context -> {
+        return signals.publishOnScheduler(key, SubscriberChain.defer(subscriber -> Mono.deferContextual(context -> {
             // Find the enclosing work before the lookup can switch threads: a blocking function's is in a thread-local.
             var enclosing = CallContext.of(context).enclosingRunningScope();
-            boolean nested = CallContext.of(context).isInsideRunningWork()
+            boolean inWork = CallContext.of(context).isInsideRunningWork()
                     || AcquisitionInOwners.transactions().keepsLease(context, null);
+            BooleanSupplier nested = () -> inWork || shutdown.usingWhens().haveMade(context, subscriber);
             return loader.lookUpOrElse(Mono.defer(() -> isKeyHeldByEnclosingWork(enclosing, key)
                     ? loader.selfDeadlockError()
                     : awaitFlight(loader, lockRunner, key, nested)
-                            .onErrorResume(failure -> isRejectedByClosing(failure, nested),
-                            rejection -> nested || enclosing == null ? Mono.error(rejection)
+                            .onErrorResume(failure -> isRejectedByClosing(failure, nested.getAsBoolean()),
+                            rejection -> nested.getAsBoolean() || enclosing == null ? Mono.error(rejection)
                                     : UsingWhenLocksToRelease.abortEnclosingAcquisitionsNow(context,
                                             shutdown.failAfterLeaderTerm(enclosing, rejection)))));
-        }));
+        })));
     }
 
     private boolean isKeyHeldByEnclosingWork(@Nullable EnclosingLocks work, LockKey key) {
@@ -69,8 +72,8 @@ public final class SingleFlightRegistry {
     }
 
     private <T> Mono<T> awaitFlight(ValueLookupAndComputation<T> loader,
-            ValueLookupAndComputation.LockRunner<T> lockRunner, LockKey key, boolean nested) {
-        if (shutdown.mustRejectAcquisition(nested)) {
+            ValueLookupAndComputation.LockRunner<T> lockRunner, LockKey key, BooleanSupplier nested) {
+        if (shutdown.mustRejectAcquisition(nested.getAsBoolean())) {
             return Mono.error(Unavailable.closed(key));
         }
         return Mono.<Mono<T>>create(sink ->

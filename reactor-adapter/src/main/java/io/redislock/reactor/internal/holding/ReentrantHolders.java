@@ -81,6 +81,20 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         return hasOpenHolderMatching(Holder::hasRunningWork);
     }
 
+    boolean hasUsingWhen() {
+        return hasOpenHolderMatching(holder -> holder.usingWhen != null);
+    }
+
+    /** See {@link UnstoppableWork}. */
+    boolean hasUnstoppableWork() {
+        return hasOpenHolderMatching(Holder::hasUnstoppableWork);
+    }
+
+    /** See {@link AwaitedUsingWhens}. */
+    public void recordUsingWhensForDrain() {
+        openHolders().forEach(Holder::recordUsingWhenForDrain);
+    }
+
     public boolean hasFinishOnCancelWork() {
         return openHolders().stream().map(holder -> holder.work)
                 .anyMatch(work -> work != null && work.isRunningWithFinishOnCancel());
@@ -129,7 +143,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
             if (holder.mayBeDropped()) {
                 time.schedule(() -> {
                     if (holder.mayBeDropped()) {
-                        holder.usingWhen = null;
+                        holder.presumedDropped = true;
                         updateDrainBlocker();
                     }
                 }, HANDLE_IN_TRANSIT);
@@ -202,6 +216,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         /** A plain {@code acquire} has no work. */
         private volatile @Nullable HoldersWork work;
         private volatile @Nullable ReactorUsingWhen usingWhen;
+        private volatile boolean presumedDropped;
         private volatile boolean revoked;
         /** Whether it is a stream that has used up its part of the {@link Drain}. */
         private volatile boolean overdue;
@@ -269,7 +284,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         }
 
         public boolean isBare() {
-            return work == null && usingWhen == null;
+            return work == null && (usingWhen == null || presumedDropped);
         }
 
         public void markAsNestedInLeaderWork() {
@@ -296,6 +311,19 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         private void recordWork(ContextView acquisition) {
             work = CallContext.of(acquisition).acquiringScope();
             usingWhen = ReactorUsingWhen.of(acquisition);
+            recordUsingWhenForDrain();
+        }
+
+        private void recordUsingWhenForDrain() {
+            ReactorUsingWhen owner = usingWhen;
+            if (owner != null) {
+                shutdown.usingWhens().add(owner, () -> !isDone() && isOpen() && isAwaitedByDrain());
+            }
+        }
+
+        private boolean hasUnstoppableWork() {
+            ReactorUsingWhen owner = usingWhen;
+            return owner != null && owner.isWorkRunning();
         }
 
         private boolean isAwaitedByDrain() {

@@ -29,6 +29,7 @@ public final class ShutdownPhaseTracker {
     private final PendingCounter drainBlockers = new PendingCounter();
     private final PendingCounter closeBlockers = new PendingCounter();
     private final Sinks.Empty<Void> termination = Sinks.empty();
+    private final AwaitedUsingWhens usingWhens = new AwaitedUsingWhens();
     private volatile boolean draining;
     private volatile boolean closed;
     private volatile boolean terminated;
@@ -40,6 +41,10 @@ public final class ShutdownPhaseTracker {
 
     boolean drainsBareHandles() {
         return drainsBareHandles;
+    }
+
+    public AwaitedUsingWhens usingWhens() {
+        return usingWhens;
     }
 
     public PendingOperation delayClose() {
@@ -82,6 +87,10 @@ public final class ShutdownPhaseTracker {
         return closed;
     }
 
+    void onTermination(Runnable task) {
+        termination.asMono().subscribe(null, null, task);
+    }
+
     boolean isTerminated() {
         return terminated;
     }
@@ -100,6 +109,7 @@ public final class ShutdownPhaseTracker {
         });
         return drained.then(Mono.defer(() -> {
             closed = true;
+            usingWhens.stopRecording();
             onPhaseStart.run();
             return closeBlockers.awaitZero(closeTimeout);
         })).doOnTerminate(() -> {

@@ -64,6 +64,10 @@ public final class LocalHolds {
                 .max(Comparator.comparing(HeldLease::heldDuration)).map(HeldLease::key).ifPresent(consumer));
     }
 
+    public void recordUsingWhensForDrain() {
+        heldLeases().forEach(held -> held.holders().recordUsingWhensForDrain());
+    }
+
     public void onStartOfDrain(Drain drain) {
         List<HeldLease> awaited = heldLeases().filter(held -> held.holders().isAwaitedByDrain()).toList();
         awaited.forEach(held -> held.holders().stopAwaitingDroppedHandles(held.signals().time()));

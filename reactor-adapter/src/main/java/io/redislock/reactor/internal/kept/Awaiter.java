@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.kept;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.CallerLookup;
 import io.redislock.reactor.internal.work.EnclosingRequest;
+import io.redislock.reactor.internal.work.SubscriberChain;
 import io.redislock.reactor.internal.work.WorkScope;
 import java.lang.StackWalker.StackFrame;
 import java.util.List;
@@ -48,10 +49,8 @@ public final class Awaiter {
         return scope != null || CallContext.isForPipeline(context) ? scope : last;
     }
 
-    /** Whether the call was started with {@code subscribe()}, or as Spring's event listener. */
     public boolean isJob() {
-        String type = last.getClass().getName();
-        return type.startsWith(REACTOR + "Lambda") || type.endsWith("$EventPublicationSubscriber");
+        return SubscriberChain.isJob(last);
     }
 
     /** The body may have been given the handler's context too, but then its last subscriber has the response's. */

@@ -9,6 +9,7 @@ import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.LeaseServices;
+import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.overload.AdmissionControl;
 import io.redislock.reactor.internal.store.OutageReporter.CallKind;
@@ -165,7 +166,9 @@ abstract class AcquireCall {
 
     /** The drain still accepts a call from running work. */
     boolean isRejectedByClosing() {
-        return environment.shutdown().mustRejectAcquisition(nested);
+        ShutdownPhaseTracker shutdown = environment.shutdown();
+        return shutdown.mustRejectAcquisition(nested)
+                && (shutdown.isClosed() || !shutdown.usingWhens().haveMade(subscriberContext(), subscriber()));
     }
 
     boolean isCancelled() {

@@ -37,9 +37,14 @@ public final class CallerLookup {
 
     /** Returns the subscriber that a call's result ends up at. For a coroutine or a thread, that is its scope. */
     public static Object findLast(ContextView context, Object subscriber) {
+        return SubscriberChain.DOWNSTREAM.walkUntil(findFirst(context, subscriber),
+                EnclosingRequest.Provider.class::isInstance);
+    }
+
+    /** Returns where the chain that leads to {@link #findLast} begins. */
+    public static Object findFirst(ContextView context, Object subscriber) {
         WorkScope scope = CallContext.of(context).acquiringScope();
-        Object start = scope == null ? subscriber : Objects.requireNonNullElse(scope.subscriber(), scope);
-        return SubscriberChain.DOWNSTREAM.walkUntil(start, EnclosingRequest.Provider.class::isInstance);
+        return scope == null ? subscriber : Objects.requireNonNullElse(scope.subscriber(), scope);
     }
 
     private static boolean hasManyItems(Object subscriber) {

@@ -18,6 +18,9 @@ import reactor.util.context.ContextView;
  * protects work and will be released, so it is renewed and awaited. Until then it is bare, because an operator in
  * between may drop it.
  *
+ * <p>A loss does not stop that work, so the implied maximum hold does not apply to it. It limits only the clean-up, and
+ * work in a request, whose client may have stalled.
+ *
  * <p>{@code usingWhen} leaves no trace in the context, so it is found in the chain of subscribers. The subscribers of
  * its work lead past the one that is sought here, so a lock that the work acquires stays bare.
  */
@@ -29,6 +32,8 @@ public final class ReactorUsingWhen {
     /** It is weak because it leads to the handle, which a lease must not keep reachable. */
     private final WeakReference<Scannable> resourceSubscriber;
     private final WorkKind kind;
+    /** How long the lease had been held when the work was last seen to run without a limit. */
+    private volatile Duration workedFor = Duration.ZERO;
 
     private ReactorUsingWhen(Scannable resourceSubscriber) {
         this.resourceSubscriber = new WeakReference<>(resourceSubscriber);
@@ -37,28 +42,26 @@ public final class ReactorUsingWhen {
 
     /** Puts an instance into the acquisition's context if its subscriber leads to a {@code usingWhen}. */
     public static <T> Mono<T> detect(Mono<T> acquisition) {
-        return new Mono<>() {
-            @Override
-            public void subscribe(CoreSubscriber<? super T> actual) {
-                Object found = SubscriberChain.DOWNSTREAM.walkUntil(actual, ReactorUsingWhen::awaitsResource);
-                (awaitsResource(found) ? acquisition.contextWrite(context ->
-                        context.put(ReactorUsingWhen.class, new ReactorUsingWhen((Scannable) found))) : acquisition)
-                        .subscribe(actual);
-            }
-        };
+        return SubscriberChain.defer(actual -> {
+            Object found = SubscriberChain.DOWNSTREAM.walkUntil(actual, ReactorUsingWhen::awaitsResource);
+            return awaitsResource(found) ? acquisition.contextWrite(context ->
+                    context.put(ReactorUsingWhen.class, new ReactorUsingWhen((Scannable) found))) : acquisition;
+        });
     }
 
     /** Tries both operators, and logs an error if either is not recognized. Nothing shows whether they will be used. */
     public static void checkDetection() {
         Mono<ReactorUsingWhen> resource = detect(Mono.deferContextual(context -> Mono.justOrEmpty(of(context))
                 .filter(found -> !found.hasResource())));
-        Function<ReactorUsingWhen, Mono<Boolean>> work = found -> Mono.just(found.hasResource());
-        Flux.concat(Mono.usingWhen(resource, work, Mono::just), Flux.usingWhen(resource, work, Mono::just))
-                .filter(Boolean::booleanValue).count().filter(recognized -> recognized < 2)
-                .subscribe(recognized -> AsyncLogger.LOG.error("The locks cannot recognize Reactor's usingWhen, so "
-                        + "they will not renew a lock that is its resource. They have been tested up to Reactor 3.9.1. "
-                        + "A later version, a hook or an agent can be the cause. Use withLock or RedisLock.usingWhen "
-                        + "instead."));
+        Function<ReactorUsingWhen, Mono<Boolean>> work = found -> Mono.just(found.isWorkRunning());
+        Function<ReactorUsingWhen, Mono<?>> cleanUp = found -> found.stage() == UsingWhenStage.CLEANING_UP
+                ? Mono.empty() : Mono.error(IllegalStateException::new);
+        Flux.concat(Mono.usingWhen(resource, work, cleanUp), Flux.usingWhen(resource, work, cleanUp))
+                .filter(Boolean::booleanValue).count().onErrorReturn(0L).filter(recognized -> recognized < 2)
+                .subscribe(recognized -> AsyncLogger.LOG.error("The locks cannot recognize Reactor's usingWhen, or the "
+                        + "end of its work, so they may renew its lock too briefly or too long. They have been tested "
+                        + "up to Reactor 3.9.1. A later version, a hook or an agent can be the cause. Use withLock or "
+                        + "RedisLock.usingWhen instead."));
     }
 
     /** Returns {@code null} for an acquisition whose handle is bare, or belongs to a {@link WorkScope}. */
@@ -70,15 +73,42 @@ public final class ReactorUsingWhen {
         return kind;
     }
 
-    /** Reactor does not tell a resource that is still to come from one that never will, so ask again later. */
-    public boolean hasResource() {
-        Scannable subscriber = resourceSubscriber.get();
-        return subscriber != null && Boolean.TRUE.equals(subscriber.scanUnsafe(Scannable.Attr.TERMINATED));
+    /** Returns the subscriber of the {@code usingWhen}, to which those of its work and its clean-up lead too. */
+    public @Nullable Object subscriber() {
+        Scannable ofResource = resourceSubscriber.get();
+        return ofResource == null ? null : ofResource.scanUnsafe(Scannable.Attr.ACTUAL);
     }
 
-    /** The implied maximum hold ends only the renewal, because a loss would not stop the work. */
+    /** The resource may still come, so ask again later. */
+    public boolean hasResource() {
+        return stage() != UsingWhenStage.AWAITING_RESOURCE;
+    }
+
+    public boolean isWorkRunning() {
+        return stage() == UsingWhenStage.WORKING;
+    }
+
     public boolean mustRenew(LockOptions options, Duration heldFor) {
-        return hasResource() && heldFor.compareTo(options.aroundWork().maxHold().orElse(Duration.ZERO)) < 0;
+        UsingWhenStage stage = stage();
+        if (stage == UsingWhenStage.WORKING && !isInRequest()) {
+            workedFor = heldFor;
+        }
+        Duration counted = stage == UsingWhenStage.ENDED ? heldFor : heldFor.minus(workedFor);
+        return stage != UsingWhenStage.AWAITING_RESOURCE
+                && counted.compareTo(options.aroundWork().maxHold().orElse(Duration.ZERO)) < 0;
+    }
+
+    private UsingWhenStage stage() {
+        Scannable subscriber = resourceSubscriber.get();
+        return subscriber == null ? UsingWhenStage.AWAITING_RESOURCE : UsingWhenStage.of(subscriber);
+    }
+
+    /** A job that a request has started may have the request's context, but does not depend on its client. */
+    private boolean isInRequest() {
+        return resourceSubscriber.get() instanceof CoreSubscriber<?> subscriber
+                && subscriber.currentContext().hasKey(EnclosingRequest.Provider.class)
+                && !SubscriberChain.isJob(
+                        SubscriberChain.DOWNSTREAM.walkUntil(subscriber, EnclosingRequest.Provider.class::isInstance));
     }
 
     private static boolean awaitsResource(Object subscriber) {

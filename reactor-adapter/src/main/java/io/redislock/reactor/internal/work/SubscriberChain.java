@@ -4,12 +4,15 @@ import java.lang.reflect.Field;
 import java.lang.reflect.Modifier;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Subscriber;
 import org.reactivestreams.Subscription;
+import reactor.core.CoreSubscriber;
 import reactor.core.Scannable;
+import reactor.core.publisher.Mono;
 
 /**
  * Walks a pipeline that has been subscribed to. Reactor's operators name their neighbors through {@link Scannable}.
@@ -40,6 +43,22 @@ public enum SubscriberChain {
                         .toList();
             }
         };
+    }
+
+    /** As {@code Mono.defer}, for a source that depends on its subscriber. */
+    public static <T> Mono<T> defer(Function<CoreSubscriber<?>, Mono<T>> source) {
+        return new Mono<>() {
+            @Override
+            public void subscribe(CoreSubscriber<? super T> actual) {
+                source.apply(actual).subscribe(actual);
+            }
+        };
+    }
+
+    /** Whether a chain with this last subscriber was started with {@code subscribe()}, or as Spring's listener. */
+    public static boolean isJob(Object last) {
+        String type = last.getClass().getName();
+        return type.startsWith("reactor.core.publisher.Lambda") || type.endsWith("$EventPublicationSubscriber");
     }
 
     /** Returns the first link that matches, or else the last one that can be reached, which is not tested. */

@@ -34,7 +34,7 @@ class DrainBoundsApplication {
     private static final CompletableFuture<Void> CRON_BEGUN = new CompletableFuture<>();
 
     enum Scenario {
-        ENDLESS_STREAMS, LONG_WORK, CHOSEN_TIMEOUT, SLOW_SPRING
+        ENDLESS_STREAMS, UNSTOPPABLE, LONG_WORK, CHOSEN_TIMEOUT, SLOW_SPRING
     }
 
     public static void main(String[] args) throws InterruptedException {
@@ -62,6 +62,8 @@ class DrainBoundsApplication {
                     RedisLock.usingWhenMany(locks.acquireOrFail("helper"), lock -> Flux.never()),
                     locks.withLockMany("consumer", lock -> Flux.interval(Duration.ofMillis(400))
                             .flatMap(id -> locks.withLock("message" + id, message -> step("message", 1)))));
+            case UNSTOPPABLE -> Flux.usingWhen(locks.acquireOrFail("relay"),
+                    lock -> Flux.interval(Duration.ofSeconds(1)), RedisLock::release);
             case LONG_WORK -> Flux.merge(locks.withLock("payment", lock -> afterSignal("payment", 8)),
                     locks.withLockMany("export", finishing, lock -> afterSignal("export", 8)));
             case CHOSEN_TIMEOUT -> locks.withLockMany("export", lock -> afterSignal("export", 8));

@@ -17,7 +17,7 @@ import java.util.UUID;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/** How long a JVM takes to exit after SIGTERM, and which work finishes. It never leaves a key. */
+/** How long a JVM takes to exit after SIGTERM, and which work finishes. It leaves no key, unless work may go on. */
 @Tag("slow")
 class DrainBoundsTest {
 
@@ -29,6 +29,13 @@ class DrainBoundsTest {
 
         assertThat(Collections.frequency(output, "Finished: message")).isGreaterThan(5)
                 .isEqualTo(Collections.frequency(output, "Begun: message"));
+    }
+
+    @Test
+    void keyUnderReactorsUsingWhenIsLeftToExpire() throws IOException {
+        assertThat(terminate(Scenario.UNSTOPPABLE)).isBetween(Duration.ofSeconds(9), Duration.ofSeconds(20));
+
+        assertThat(output).anyMatch(line -> line.contains("Closing leaves the lock \"relay\" to expire"));
     }
 
     @Test
@@ -71,7 +78,8 @@ class DrainBoundsTest {
             Duration took = Duration.ofNanos(System.nanoTime() - signalledNanos);
             assertThat(output).contains(DrainBoundsApplication.AWAITING_SIGNAL);
             assertThat(ScanIterator.scan(client.connect().sync(), new ScanArgs().match(prefix + "*").limit(1000))
-                    .stream().toList()).isEmpty();
+                    .stream().toList())
+                    .isEqualTo(scenario == Scenario.UNSTOPPABLE ? List.of(prefix + "relay") : List.of());
             return took;
         } finally {
             process.destroyForcibly();

@@ -1,0 +1,57 @@
+package io.redislock.reactor.internal.holding;
+
+import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.reactor.internal.work.CallerLookup;
+import io.redislock.reactor.internal.work.ReactorUsingWhen;
+import io.redislock.reactor.internal.work.SubscriberChain;
+import io.redislock.reactor.internal.work.WorkKind;
+import java.util.IdentityHashMap;
+import java.util.Map;
+import java.util.function.BooleanSupplier;
+import reactor.util.context.ContextView;
+
+/**
+ * The subscriptions to Reactor's {@code Mono.usingWhen} for which a drain waits, and whose further calls it therefore
+ * admits. Such a call has no scope in its context, but its subscribers lead to that of the {@code usingWhen}.
+ *
+ * <p>Nothing is recorded while the locks are open. To miss no lease, closing first calls {@link #startRecording}, then
+ * adds the leases that are held, and only then begins the drain.
+ */
+public final class AwaitedUsingWhens {
+
+    @GuardedBy("this")
+    private final Map<Object, BooleanSupplier> awaitedBySubscriber = new IdentityHashMap<>();
+    private volatile boolean recording;
+
+    public void startRecording() {
+        recording = true;
+    }
+
+    synchronized void stopRecording() {
+        recording = false;
+        awaitedBySubscriber.clear();
+    }
+
+    /** A resource may acquire several locks, and a retry has the same subscriber, so entries add up. */
+    void add(ReactorUsingWhen usingWhen, BooleanSupplier awaited) {
+        Object subscriber = recording && usingWhen.kind() == WorkKind.SINGLE_RESULT ? usingWhen.subscriber() : null;
+        if (subscriber != null) {
+            synchronized (this) {
+                awaitedBySubscriber.merge(subscriber, () -> usingWhen.hasResource() && awaited.getAsBoolean(),
+                        (earlier, later) -> earlier.getAsBoolean()
+                                ? () -> later.getAsBoolean() || earlier.getAsBoolean() : later);
+            }
+        }
+    }
+
+    /** Whether the work or the clean-up of one of them has made this call. */
+    public boolean haveMade(ContextView call, Object subscriber) {
+        return recording && isAwaited(
+                SubscriberChain.DOWNSTREAM.walkUntil(CallerLookup.findFirst(call, subscriber), this::isAwaited));
+    }
+
+    private synchronized boolean isAwaited(Object subscriber) {
+        BooleanSupplier awaited = awaitedBySubscriber.get(subscriber);
+        return awaited != null && awaited.getAsBoolean();
+    }
+}

@@ -1,0 +1,10 @@
+package io.redislock.reactor.work;
+
+import io.redislock.testsupport.MdcHook;
+import org.junit.jupiter.api.AutoClose;
+
+class EndlessUsingWhenUnderMdcHookTest extends EndlessUsingWhenTest {
+
+    @AutoClose
+    final MdcHook hook = new MdcHook();
+}
