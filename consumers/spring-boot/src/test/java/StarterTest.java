@@ -36,6 +36,7 @@ class StarterTest {
     @DynamicPropertySource
     static void whereRedisIs(DynamicPropertyRegistry properties) {
         properties.add("spring.data.redis.port", () -> REDIS.ports().get(0));
+        properties.add("redislock.key-prefix", () -> "lock:");
     }
 
     @Test

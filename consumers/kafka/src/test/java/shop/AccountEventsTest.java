@@ -199,6 +199,7 @@ class AccountEventsTest {
                 .initializers(context -> context.getBeanFactory().registerSingleton("names", names))
                 .initializers(context -> context.getBeanFactory().registerSingleton("ledger", ledger))
                 .properties("spring.main.banner-mode=off", "spring.data.redis.port=" + redisPort,
+                        "redislock.key-prefix=lock:",
                         "spring.kafka.bootstrap-servers=" + broker.getBrokersAsString(),
                         "spring.kafka.consumer.auto-offset-reset=earliest",
                         "spring.kafka.listener.auto-startup=" + consuming)

@@ -166,7 +166,7 @@ class AccountEventsTest {
                 .initializers(context -> context.getBeanFactory().registerSingleton("failures", failures))
                 .initializers(context -> context.getBeanFactory().registerSingleton("accounts", accounts))
                 .properties("spring.main.banner-mode=off", "spring.data.redis.port=" + redisPort,
-                        "redislock.drain-timeout=1m",
+                        "redislock.key-prefix=lock:", "redislock.drain-timeout=1m",
                         "spring.rabbitmq.host=127.0.0.1", "spring.rabbitmq.port=" + broker.port(),
                         // An application may have these already, so the recipe's settings must override them.
                         "spring.rabbitmq.listener.simple.retry.enabled=true",

@@ -177,6 +177,7 @@ class OldestKotlinTest(@Autowired val locks: ReactiveRedisLocks, @Autowired val 
         @JvmStatic
         fun whereRedisIs(properties: DynamicPropertyRegistry) {
             properties.add("spring.data.redis.port") { REDIS.ports()[0] }
+            properties.add("redislock.key-prefix") { "lock:" }
         }
     }
 }

@@ -46,7 +46,8 @@ public class EndpointApplication {
         ConfigurableApplicationContext application = new SpringApplicationBuilder(EndpointApplication.class)
                 .web(WebApplicationType.REACTIVE).bannerMode(Banner.Mode.OFF)
                 .initializers(context -> context.getBeanFactory().registerSingleton("redisson", redisson))
-                .properties("spring.data.redis.url=" + redis, "server.address=127.0.0.1", "server.port=0").run();
+                .properties("spring.data.redis.url=" + redis, "server.address=127.0.0.1", "server.port=0",
+                        "redislock.key-prefix=").run();
         application.getBean(ReactiveStringRedisTemplate.class).opsForValue().set(KEY, VALUE).block();
         return application.getEnvironment().getRequiredProperty("local.server.port", Integer.class);
     }

@@ -16,7 +16,7 @@ public class LockedApplication {
     public static ConfigurableApplicationContext start(String redis, String... properties) {
         return new SpringApplicationBuilder(LockedApplication.class).web(WebApplicationType.NONE)
                 .bannerMode(Banner.Mode.OFF).registerShutdownHook(false).initializers(FixtureProperties::hideFrom)
-                .properties("spring.data.redis.url=" + redis).properties(properties).run();
+                .properties("spring.data.redis.url=" + redis, "redislock.key-prefix=").properties(properties).run();
     }
 
     @Locked("'benchmark:reactive-redis-lock:order:' + #id")

@@ -55,7 +55,7 @@ public class TransactionalApplication {
     public static ConfigurableApplicationContext start(String redis) {
         return new SpringApplicationBuilder(TransactionalApplication.class).web(WebApplicationType.NONE)
                 .bannerMode(Banner.Mode.OFF).registerShutdownHook(false).initializers(FixtureProperties::hideFrom)
-                .properties("spring.data.redis.url=" + redis).run();
+                .properties("spring.data.redis.url=" + redis, "redislock.key-prefix=").run();
     }
 
     @Bean

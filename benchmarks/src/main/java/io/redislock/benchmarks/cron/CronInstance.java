@@ -71,7 +71,8 @@ public class CronInstance {
 
     public static void main(String[] arguments) {
         Class<?> library = Library.valueOf(arguments[0]) == Library.OURS ? WithOurs.class : WithShedLock.class;
-        new SpringApplicationBuilder(CronInstance.class, library).web(WebApplicationType.NONE).run();
+        new SpringApplicationBuilder(CronInstance.class, library).web(WebApplicationType.NONE)
+                .properties("redislock.key-prefix=").run();
         System.out.println(READY);
         new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).lines().forEach(command -> {
             gate.complete(true);
