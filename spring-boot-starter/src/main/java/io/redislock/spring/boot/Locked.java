@@ -161,7 +161,8 @@ public @interface Locked {
     /**
      * {@return the findings about this method that are neither to be logged nor to fail the startup or a call, because
      * the code is meant that way} Each message that can be suppressed gives its name, such as {@code self-call} or
-     * {@code repeated-job}.
+     * {@code repeated-job}. {@code self-call} allows the calls on {@code this} that this method makes, and those that
+     * it receives.
      */
     String[] suppressWarnings() default {};
 }

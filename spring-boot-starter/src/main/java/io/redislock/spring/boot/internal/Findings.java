@@ -38,13 +38,24 @@ public final class Findings {
      * @param certain false if correct code draws this finding too, which makes it a warning whatever its kind
      */
     public void report(Mistake mistake, boolean certain, String finding, String remedy) {
+        report(mistake, certain, finding, remedy, this);
+    }
+
+    /** Reports a mistake in one call of this method, which the annotation of the calling method may allow too. */
+    public void reportCall(Findings caller, Mistake mistake, String finding, String remedy) {
+        if (!caller.isSuppressed(mistake)) {
+            report(mistake, true, finding, remedy, caller);
+        }
+    }
+
+    private void report(Mistake mistake, boolean certain, String finding, String remedy, Findings whereToSuppress) {
         Mistake.Severity severity = certain ? mistake.severity : Mistake.Severity.WARNING;
         if (isSuppressed(mistake) || (severity == Mistake.Severity.WARNING && !logged.add(finding))) {
             return;
         }
         String description = "@Locked on " + ClassUtils.getQualifiedMethodName(method) + ": " + finding + ".";
         String action = mistake == Mistake.AMBIGUITY ? remedy : remedy + " If this is intended, set suppressWarnings "
-                + "= \"" + mistake.suppressionName + "\" on " + method.getName() + ".";
+                + "= \"" + mistake.suppressionName + "\" on " + whereToSuppress.method.getName() + ".";
         switch (severity) {
             case REFUSAL -> refusals.add(new LocksNotStartedException(description, action, null));
             case BAD_ARGUMENT -> throw new IllegalArgumentException(description + " " + action);

@@ -213,7 +213,7 @@ class JobValidationTest {
     static class Orders {
         @Locked("'order:' + #orderId")
         public Mono<Void> checkOut(String orderId) {
-            return pay(orderId);
+            return pay(orderId.trim());
         }
 
         @Locked("'order:' + #id")

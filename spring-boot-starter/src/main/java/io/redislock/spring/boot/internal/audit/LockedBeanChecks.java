@@ -154,16 +154,19 @@ final class LockedBeanChecks {
         String finding = (call.caller() instanceof Method caller ? ClassUtils.getQualifiedMethodName(caller)
                 : "the constructor of " + call.caller().getName()) + " calls it on this, not through the proxy, so it ";
         String throughProxy = "Move it to another bean, or call it on an injected @Lazy reference to this bean.";
+        String withoutAnnotation = " For code that already has the lock, move the work to a method without @Locked, "
+                + "and call that.";
         LockedAnnotationDeclaration held = call.callersLock();
         if (held == null) {
-            findingsOf(call.lock()).report(Mistake.SELF_CALL, finding + "runs without its lock",
-                    throughProxy + " If the caller always means the same key, give it the same @Locked.");
+            findingsOf(call.lock()).report(Mistake.SELF_CALL, finding + "runs without its lock", throughProxy
+                    + " If the caller always means the same key, give it the same @Locked." + withoutAnnotation);
         } else {
-            findingsOf(call.lock()).report(Mistake.SELF_CALL, finding + "runs under the caller's lock on "
-                    + held.normalizedKeyExpressions() + ", and does not take its own on "
-                    + call.lock().normalizedKeyExpressions(), throughProxy + " If the keys can be equal, also set "
-                    + "reentrant = true on it, or the call waits for its own caller. If the caller always holds its "
-                    + "key, and as strictly, the code is right as it is.");
+            findingsOf(call.lock()).reportCall(findingsOf(held), Mistake.SELF_CALL, finding + "runs under the caller's "
+                    + "lock on " + held.normalizedKeyExpressions() + ", and does not take its own on "
+                    + call.lock().normalizedKeyExpressions() + " for the arguments that it is given", throughProxy
+                    + " If the keys can be equal, also set reentrant = true on it, or the call waits for its own "
+                    + "caller. Or include its key in the caller's keys, as strictly, and pass on the caller's own "
+                    + "parameters unchanged." + withoutAnnotation);
         }
     }
 

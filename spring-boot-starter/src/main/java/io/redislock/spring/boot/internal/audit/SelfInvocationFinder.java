@@ -1,10 +1,10 @@
 package io.redislock.spring.boot.internal.audit;
 
+import static io.redislock.spring.boot.internal.audit.TracedVariables.BEAN;
+
 import io.redislock.spring.boot.internal.audit.ThisTrackingMethodVisitor.CallSite;
 import io.redislock.spring.boot.internal.locked.LockedAnnotationDeclaration;
 import io.redislock.spring.boot.internal.locked.MethodReflection;
-import java.io.IOException;
-import java.io.InputStream;
 import java.lang.reflect.Executable;
 import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
@@ -16,15 +16,11 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.BiConsumer;
 import java.util.function.Consumer;
-import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
-import org.springframework.asm.ClassReader;
-import org.springframework.asm.ClassVisitor;
-import org.springframework.asm.MethodVisitor;
-import org.springframework.asm.SpringAsmInfo;
 import org.springframework.asm.Type;
 
 /**
@@ -33,7 +29,8 @@ import org.springframework.asm.Type;
  * <p>The search starts at each <em>entry point</em>: a constructor, or a method that the proxy or Spring calls on the
  * unproxied object. It follows the calls into helper code, such as private methods, {@code super} methods, lambdas,
  * inner classes and compiler-generated methods. A call is reported under its entry point, so that the report names code
- * that the user wrote. It is not reported if the entry point's own {@code @Locked} covers the called method's lock.
+ * that the user wrote. It is not reported if the entry point's own {@code @Locked} covers the called method's lock,
+ * for the arguments that the call passes on.
  *
  * <p>Under a CGLIB proxy, a final method is only helper code. Called from outside, it runs on the proxy object itself,
  * so its calls on {@code this} do take their locks.
@@ -50,7 +47,7 @@ final class SelfInvocationFinder {
     private final List<Method> methods;
     /** The names of the bean's class and its supertypes, in the internal form of bytecode ({@code com/acme/Shop}). */
     private final Set<String> hierarchyNames;
-    private final Map<String, Optional<ClassReader>> classFiles = new HashMap<>();
+    private final MethodScanner scanner;
 
     /** @param proxiedBySubclass whether the bean's proxy is a CGLIB subclass */
     SelfInvocationFinder(Class<?> type, boolean proxiedBySubclass, Collection<LockedAnnotationDeclaration> locks) {
@@ -61,6 +58,7 @@ final class SelfInvocationFinder {
                 .toList();
         this.hierarchyNames = MethodReflection.typeHierarchy(type).stream().map(Type::getInternalName)
                 .filter(name -> !name.startsWith("java/")).collect(Collectors.toSet());
+        this.scanner = new MethodScanner(type, hierarchyNames::contains);
     }
 
     /** A call on {@code this}, under its entry point. */
@@ -74,8 +72,9 @@ final class SelfInvocationFinder {
         methods.forEach(entry -> runIgnoringReadErrors(() -> {
             if (isEntryPoint(entry)) {
                 Optional<LockedAnnotationDeclaration> own = findLockedDeclaration(entry);
-                searchFromEntryPoint(entry, entry.getName(), Type.getMethodDescriptor(entry), called -> {
-                    if (own.filter(lock -> lock.coversLockOf(called)).isEmpty()) {
+                searchFromEntryPoint(entry, entry.getName(), Type.getMethodDescriptor(entry), (called, call) -> {
+                    List<Integer> passed = slotsOfArguments(call.descriptor()).stream().map(call::originOf).toList();
+                    if (own.filter(lock -> lock.coversLockOf(called, passed)).isEmpty()) {
                         found.add(new SelfCall(entry, called, own.orElse(null)));
                     }
                 });
@@ -84,7 +83,7 @@ final class SelfInvocationFinder {
         MethodReflection.typeHierarchy(type)
                 .forEach(each -> runIgnoringReadErrors(() -> List.of(each.getDeclaredConstructors()).forEach(
                 entry -> searchFromEntryPoint(entry, "<init>", Type.getConstructorDescriptor(entry),
-                        called -> found.add(new SelfCall(entry, called, null))))));
+                        (called, call) -> found.add(new SelfCall(entry, called, null))))));
         return found;
     }
 
@@ -92,9 +91,9 @@ final class SelfInvocationFinder {
     Map<Method, Method> findRenamedOverrides() {
         Map<Method, Method> found = new HashMap<>();
         MethodReflection.allMethodsInHierarchy(type).stream().filter(Method::isBridge).forEach(bridge ->
-                runIgnoringReadErrors(() -> scanMethodBytecode(Type.getInternalName(bridge.getDeclaringClass()),
-                        bridge.getName() + Type.getMethodDescriptor(bridge), () -> new HashSet<>(Set.of(0)), call -> {
-                            if (call.beanSlots().contains(0) && !call.name().equals(bridge.getName())) {
+                runIgnoringReadErrors(() -> scanner.scan(Type.getInternalName(bridge.getDeclaringClass()),
+                        bridge.getName() + Type.getMethodDescriptor(bridge), Map.of(0, BEAN), call -> {
+                            if (call.originOf(0) == BEAN && !call.name().equals(bridge.getName())) {
                                 found.computeIfAbsent(bridge, absent -> resolveCalledMethod(call));
                             }
                         })));
@@ -131,12 +130,26 @@ final class SelfInvocationFinder {
     }
 
     private void searchFromEntryPoint(Executable entry, String name, String descriptor,
-            Consumer<LockedAnnotationDeclaration> found) {
-        followCall(new CallSite(Type.getInternalName(entry.getDeclaringClass()), name, descriptor, false, Set.of(0)),
+            BiConsumer<LockedAnnotationDeclaration, CallSite> found) {
+        Map<Object, Integer> origins = new HashMap<>(Map.of(0, BEAN));
+        List<Integer> slots = slotsOfArguments(descriptor);
+        slots.forEach(slot -> origins.put(slot, slots.indexOf(slot)));
+        followCall(new CallSite(Type.getInternalName(entry.getDeclaringClass()), name, descriptor, false, origins),
                 new HashSet<>(), found);
     }
 
-    private void followCall(CallSite call, Set<CallSite> seen, Consumer<LockedAnnotationDeclaration> found) {
+    private static List<Integer> slotsOfArguments(String descriptorOfInstanceMethod) {
+        List<Integer> slots = new ArrayList<>();
+        int next = 1;
+        for (Type argument : Type.getArgumentTypes(descriptorOfInstanceMethod)) {
+            slots.add(next);
+            next += argument.getSize();
+        }
+        return slots;
+    }
+
+    private void followCall(CallSite call, Set<CallSite> seen,
+            BiConsumer<LockedAnnotationDeclaration, CallSite> found) {
         if (!seen.add(call)) {
             return;
         }
@@ -147,19 +160,19 @@ final class SelfInvocationFinder {
             // For a method reference such as this::pay, Kotlin generates a class whose constructor receives the bean. A
             // superclass, which this scan does not read, stores the bean in the field "receiver". So whenever a nested
             // class's constructor receives the bean, assume that this field holds it.
-            Set<Object> fields = new HashSet<>(call.beanSlots().isEmpty() ? Set.of() : Set.of("receiver"));
-            fields.addAll(call.beanSlots());
-            scanMethodBytecode(call.owner(), call.name() + call.descriptor(), () -> fields, onward);
-            fields.removeIf(Integer.class::isInstance);
-            scanMethodBytecode(call.owner(), null, () -> new HashSet<>(fields), onward);
-        } else if (!call.beanSlots().isEmpty()) {
-            Method method = ofBean && call.beanSlots().contains(0) ? resolveCalledMethod(call) : null;
+            Map<Object, Integer> given = new HashMap<>(call.origins());
+            if (given.containsValue(BEAN)) {
+                given.put("receiver", BEAN);
+            }
+            Map<Object, Integer> fields = scanner.scan(call.owner(), call.name() + call.descriptor(), given, onward);
+            scanner.signaturesOf(call.owner()).forEach(method -> scanner.scan(call.owner(), method, fields, onward));
+        } else if (call.origins().containsValue(BEAN)) {
+            Method method = ofBean && call.originOf(0) == BEAN ? resolveCalledMethod(call) : null;
             if (method != null && call.virtual() && findLockedDeclaration(method).isPresent()) {
-                found.accept(findLockedDeclaration(method).orElseThrow());
+                found.accept(findLockedDeclaration(method).orElseThrow(), call);
             } else if ((ofBean || nested)
                     && (method == null || !call.virtual() || !isEntryPoint(findImplementation(method)))) {
-                scanMethodBytecode(call.owner(), call.name() + call.descriptor(), () -> new HashSet<>(call.beanSlots()),
-                        onward);
+                scanner.scan(call.owner(), call.name() + call.descriptor(), call.origins(), onward);
             }
         }
     }
@@ -167,29 +180,5 @@ final class SelfInvocationFinder {
     private @Nullable Method resolveCalledMethod(CallSite call) {
         return methods.stream().filter(method -> method.getName().equals(call.name())
                 && Type.getMethodDescriptor(method).equals(call.descriptor())).findFirst().orElse(null);
-    }
-
-    /** The {@code signature} is a method's name followed by its descriptor, or {@code null} for all methods. */
-    private void scanMethodBytecode(String owner, @Nullable String signature, Supplier<Set<Object>> beanVariables,
-            Consumer<CallSite> calls) {
-        ClassVisitor visitor = new ClassVisitor(SpringAsmInfo.ASM_VERSION) {
-
-            @Override
-            public @Nullable MethodVisitor visitMethod(int access, String name, String descriptor,
-                    @Nullable String generics, String @Nullable [] exceptions) {
-                return signature == null || signature.equals(name + descriptor)
-                        ? new ThisTrackingMethodVisitor(beanVariables.get(), hierarchyNames::contains, calls) : null;
-            }
-        };
-        classFiles.computeIfAbsent(owner, this::readClassFile)
-                .ifPresent(file -> file.accept(visitor, ClassReader.SKIP_DEBUG | ClassReader.SKIP_FRAMES));
-    }
-
-    private Optional<ClassReader> readClassFile(String name) {
-        try (InputStream file = type.getClassLoader().getResourceAsStream(name + ".class")) {
-            return file == null ? Optional.empty() : Optional.of(new ClassReader(file));
-        } catch (IOException unreadable) {
-            return Optional.empty();
-        }
     }
 }

@@ -1,14 +1,16 @@
 package io.redislock.spring.boot.internal.audit;
 
+import static io.redislock.spring.boot.internal.audit.TracedVariables.BEAN;
+import static io.redislock.spring.boot.internal.audit.TracedVariables.UNKNOWN;
+
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 import org.springframework.asm.Handle;
 import org.springframework.asm.Label;
@@ -18,46 +20,50 @@ import org.springframework.asm.SpringAsmInfo;
 import org.springframework.asm.Type;
 
 /**
- * Reads the bytecode of one method, and reports for each call which of its operands are the bean itself.
+ * Reads the bytecode of one method, and reports for each call the {@link TracedVariables origins} of its operands.
  *
  * <p>{@code this.pay(id)} and {@code proxy.pay(id)} compile to the same instruction. Only the receiver, which lies
- * beneath the arguments on the operand stack, differs. This visitor therefore simulates the stack in a single pass,
- * with one flag for each slot that says whether the slot holds the bean. The bean enters the method as a parameter, or
- * through a field, such as the one that links an inner class to its outer instance. Where branches meet, a slot counts
- * as the bean only if it holds the bean in every branch.
+ * beneath the arguments on the operand stack, differs. This visitor therefore simulates the stack in a single pass. A
+ * value that fills two slots has its origin in the upper one. The bean enters the method as a parameter, or through a
+ * field, such as the one that links an inner class to its outer instance. Where branches meet, a slot keeps its origin
+ * only if that is the same in every branch.
  */
 final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
 
     /** The change in stack size, in slots, for each opcode from {@code I2L} to {@code DCMPG}. */
     private static final int[] CONVERSION_STACK_DELTAS =
             {1, 0, 1, -1, -1, 0, 0, 1, 1, -1, 0, -1, 0, 0, 0, -3, -1, -1, -3, -3};
+    /** Matches the calls whose result gives the same key as their first operand. Compilers insert most of them. */
+    private static final Pattern RETURNS_ITS_OPERAND = Pattern.compile(
+            "java/lang/(Long\\.(longValue|valueOf\\(J\\))|Integer\\.(intValue|valueOf\\(I\\))).*"
+                    + "|java/util/Objects\\.requireNonNull\\(.*"
+                    + "|kotlin/coroutines/jvm/internal/(Boxing\\.box|SpillingKt\\.nullOut).*");
 
     /**
      * A call in bytecode. The creation of a lambda or method reference counts as a call to its implementation, with the
      * captured values as the first parameters.
      *
-     * @param beanSlots the positions at which the call passes the bean, numbered like the local variable slots of the
-     *     called method. For an instance method, slot 0 is the receiver.
+     * @param origins those of the operands, by the slots of the called method's local variables. For an instance
+     *     method, slot 0 is the receiver.
      */
-    record CallSite(String owner, String name, String descriptor, boolean virtual, Set<Integer> beanSlots) {
+    record CallSite(String owner, String name, String descriptor, boolean virtual, Map<Object, Integer> origins) {
+
+        int originOf(int slot) {
+            return origins.getOrDefault(slot, UNKNOWN);
+        }
     }
 
+    private final TracedVariables variables;
     private final Predicate<String> isTypeOfBean;
     private final Consumer<CallSite> callConsumer;
-    /**
-     * The variables that currently hold the bean: an {@code Integer} is the slot of a local variable, and a
-     * {@code String} is the name of a field. The caller's set is updated in place, so it describes the start of the
-     * method before the visit, and its end afterwards.
-     */
-    private final Set<Object> beanVariables;
-    private final Map<Label, List<Boolean>> stackAtLabel = new HashMap<>();
-    private final List<Boolean> stack = new ArrayList<>();
+    private final Map<Label, List<Integer>> stackAtLabel = new HashMap<>();
+    private final List<Integer> stack = new ArrayList<>();
     private boolean reachable = true;
 
-    ThisTrackingMethodVisitor(Set<Object> beanVariables, Predicate<String> isTypeOfBean,
+    ThisTrackingMethodVisitor(TracedVariables variables, Predicate<String> isTypeOfBean,
             Consumer<CallSite> callConsumer) {
         super(SpringAsmInfo.ASM_VERSION);
-        this.beanVariables = beanVariables;
+        this.variables = variables;
         this.isTypeOfBean = isTypeOfBean;
         this.callConsumer = callConsumer;
     }
@@ -65,67 +71,67 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
     @Override
     public void visitMethodInsn(int opcode, String owner, String name, String descriptor, boolean onInterface) {
         boolean virtual = opcode == INVOKEVIRTUAL || opcode == INVOKEINTERFACE;
-        callConsumer.accept(new CallSite(owner, name, descriptor, virtual,
-                simulateCall(descriptor, opcode != INVOKESTATIC)));
+        CallSite call = new CallSite(owner, name, descriptor, virtual, popOperands(descriptor, opcode != INVOKESTATIC));
+        push(RETURNS_ITS_OPERAND.matcher(owner + "." + name + descriptor).matches() ? call.originOf(0) : UNKNOWN,
+                Type.getReturnType(descriptor).getSize());
+        callConsumer.accept(call);
     }
 
     @Override
     public void visitInvokeDynamicInsn(String name, String descriptor, Handle bootstrap, Object... arguments) {
-        Set<Integer> captured = simulateCall(descriptor, false);
+        Map<Object, Integer> captured = popOperands(descriptor, false);
+        push(UNKNOWN, Type.getReturnType(descriptor).getSize());
         if (bootstrap.getOwner().endsWith("/LambdaMetafactory") && arguments[1] instanceof Handle body) {
             boolean virtual = body.getTag() == H_INVOKEVIRTUAL || body.getTag() == H_INVOKEINTERFACE;
             callConsumer.accept(new CallSite(body.getOwner(), body.getName(), body.getDesc(), virtual, captured));
         }
     }
 
-    private Set<Integer> simulateCall(String descriptor, boolean hasReceiver) {
-        int sizes = Type.getArgumentsAndReturnSizes(descriptor);
-        Set<Integer> beanSlots = new HashSet<>();
-        for (int slot = (sizes >> 2) - (hasReceiver ? 1 : 2); slot >= 0; slot--) {
-            if (popSlot()) {
-                beanSlots.add(slot);
-            }
+    private Map<Object, Integer> popOperands(String descriptor, boolean hasReceiver) {
+        Map<Object, Integer> origins = new HashMap<>();
+        Type[] arguments = Type.getArgumentTypes(descriptor);
+        int slot = (Type.getArgumentsAndReturnSizes(descriptor) >> 2) - (hasReceiver ? 0 : 1);
+        for (int position = arguments.length - 1; position >= 0; position--) {
+            slot -= arguments[position].getSize();
+            origins.put(slot, pop(arguments[position].getSize()));
         }
-        resizeStackBy(sizes & 3);
-        return beanSlots;
+        if (hasReceiver) {
+            origins.put(0, pop(1));
+        }
+        return origins;
     }
 
     @Override
     public void visitVarInsn(int opcode, int slot) {
         int size = opcode == LLOAD || opcode == DLOAD || opcode == LSTORE || opcode == DSTORE ? 2 : 1;
-        if (opcode == ALOAD) {
-            stack.add(beanVariables.contains(slot));
-        } else if (opcode == ASTORE) {
-            popIntoVariable(slot);
+        if (opcode < ISTORE) {
+            push(variables.load(slot), size);
         } else {
-            resizeStackBy(opcode < ISTORE ? size : -size);
+            variables.storeLocal(slot, pop(size));
         }
     }
 
+    @Override
+    public void visitIincInsn(int slot, int increment) {
+        variables.storeLocal(slot, UNKNOWN);
+    }
+
     /**
-     * Fields matter because compilers copy {@code this} into them: a lambda that is compiled to a class keeps its
-     * captured values in fields, and a suspended coroutine keeps its local variables there.
+     * Fields matter because compilers copy {@code this} and arguments into them: a lambda that is compiled to a class
+     * keeps its captured values in fields, and a suspended coroutine keeps its local variables there.
      */
     @Override
     public void visitFieldInsn(int opcode, String owner, String name, String descriptor) {
         Type type = Type.getType(descriptor);
-        if (opcode == PUTFIELD && type.getSort() == Type.OBJECT) {
-            popIntoVariable(name);
-            popSlot();
-        } else if (opcode == GETFIELD && type.getSort() == Type.OBJECT) {
-            popSlot();
-            stack.add(beanVariables.contains(name)
-                    || name.startsWith("this$") && isTypeOfBean.test(type.getInternalName()));
+        if (opcode == PUTFIELD) {
+            variables.storeField(name, pop(type.getSize()));
+            pop(1);
+        } else if (opcode == GETFIELD) {
+            pop(1);
+            boolean outer = name.startsWith("this$") && isTypeOfBean.test(type.getInternalName());
+            push(outer ? BEAN : variables.load(name), type.getSize());
         } else {
-            resizeStackBy(opcode == GETFIELD || opcode == PUTFIELD ? -1 : 0);
-            resizeStackBy(opcode == GETFIELD || opcode == GETSTATIC ? type.getSize() : -type.getSize());
-        }
-    }
-
-    private void popIntoVariable(Object variable) {
-        beanVariables.remove(variable);
-        if (popSlot()) {
-            beanVariables.add(variable);
+            resizeStackBy(opcode == GETSTATIC ? type.getSize() : -type.getSize());
         }
     }
 
@@ -139,10 +145,13 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
             Collections.swap(stack, size - 1, size - 2);
         } else if (opcode >= IRETURN && opcode <= RETURN || opcode == ATHROW) {
             reachable = false;
+        } else if (opcode == I2L) {
+            push(pop(1), 2);
         } else {
-            // The remaining opcodes may pop the bean, but never overwrite it with their result, so it is enough to
-            // adjust the height of the stack.
             resizeStackBy(stackDelta(opcode));
+            if (opcode >= IALOAD && opcode <= SALOAD || opcode >= IADD && opcode <= DCMPG || opcode == ARRAYLENGTH) {
+                overwriteOperandWithResult();
+            }
         }
     }
 
@@ -167,6 +176,7 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
     @Override
     public void visitIntInsn(int opcode, int operand) {
         resizeStackBy(opcode == NEWARRAY ? 0 : 1);
+        overwriteOperandWithResult();
     }
 
     @Override
@@ -176,13 +186,16 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
 
     @Override
     public void visitTypeInsn(int opcode, String type) {
-        resizeStackBy(opcode == INSTANCEOF ? -1 : 0);
-        resizeStackBy(opcode == INSTANCEOF || opcode == NEW ? 1 : 0);
+        if (opcode != CHECKCAST) {
+            resizeStackBy(opcode == NEW ? 1 : 0);
+            overwriteOperandWithResult();
+        }
     }
 
     @Override
     public void visitMultiANewArrayInsn(String descriptor, int dimensions) {
         resizeStackBy(1 - dimensions);
+        overwriteOperandWithResult();
     }
 
     @Override
@@ -199,14 +212,14 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
 
     @Override
     public void visitLookupSwitchInsn(Label otherwise, int[] keys, Label[] cases) {
-        popSlot();
+        pop(1);
         List.of(cases).forEach(this::mergeStackInto);
         visitJumpInsn(GOTO, otherwise);
     }
 
     @Override
     public void visitTryCatchBlock(Label start, Label end, Label handler, @Nullable String type) {
-        stackAtLabel.put(handler, new ArrayList<>(List.of(false)));
+        stackAtLabel.put(handler, new ArrayList<>(List.of(UNKNOWN)));
     }
 
     @Override
@@ -217,21 +230,33 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
         stack.clear();
         stack.addAll(stackAtLabel.getOrDefault(label, List.of()));
         reachable = stackAtLabel.containsKey(label);
+        variables.onJumpTarget();
     }
 
     private void mergeStackInto(Label label) {
-        List<Boolean> targetStack = stackAtLabel.computeIfAbsent(label, first -> new ArrayList<>(stack));
+        List<Integer> targetStack = stackAtLabel.computeIfAbsent(label, first -> new ArrayList<>(stack));
         for (int slot = 0; slot < Math.min(targetStack.size(), stack.size()); slot++) {
-            targetStack.set(slot, targetStack.get(slot) && stack.get(slot));
+            targetStack.set(slot, targetStack.get(slot).equals(stack.get(slot)) ? stack.get(slot) : UNKNOWN);
         }
     }
 
-    private boolean popSlot() {
-        return !stack.isEmpty() && stack.remove(stack.size() - 1);
+    private void push(int origin, int size) {
+        stack.addAll(Collections.nCopies(size, origin));
+    }
+
+    private int pop(int size) {
+        int origin = stack.isEmpty() ? UNKNOWN : stack.get(stack.size() - 1);
+        resizeStackBy(-size);
+        return origin;
+    }
+
+    private void overwriteOperandWithResult() {
+        pop(1);
+        push(UNKNOWN, 1);
     }
 
     private void resizeStackBy(int slots) {
-        stack.addAll(Collections.nCopies(Math.max(0, slots), false));
+        stack.addAll(Collections.nCopies(Math.max(0, slots), UNKNOWN));
         stack.subList(Math.max(0, stack.size() + Math.min(0, slots)), stack.size()).clear();
     }
 }

@@ -2,10 +2,12 @@ package io.redislock.spring.boot.internal.locked;
 
 import java.lang.reflect.Method;
 import java.lang.reflect.Proxy;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.function.IntUnaryOperator;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
@@ -27,15 +29,19 @@ import org.springframework.util.ClassUtils;
  */
 public record LockedAnnotationDeclaration(Method method, Method annotatedMethod, Locked locked) {
 
-    private static final Pattern VARIABLE = Pattern.compile("#(?:[ap](\\d+)\\b|(\\w+))");
+    private static final Pattern LITERAL_OR_VARIABLE =
+            Pattern.compile("'[^']*'|\"[^\"]*\"|#(\\p{javaJavaIdentifierPart}+)");
     private static final Pattern LITERAL_OR_SPACE = Pattern.compile("('[^']*'|\"[^\"]*\")|\\s+");
 
     /**
      * Returns whether this lock excludes every caller that the other would exclude. Key expressions are compared as
-     * text, ignoring whitespace outside string literals.
+     * text, apart from whitespace and the names of their arguments.
+     *
+     * @param passed for each argument of the other method, its position among this one's, or else a negative number
      */
-    public boolean coversLockOf(LockedAnnotationDeclaration other) {
-        return isAsStrictAs(other) && normalizedKeyExpressions().containsAll(other.normalizedKeyExpressions());
+    public boolean coversLockOf(LockedAnnotationDeclaration other, List<Integer> passed) {
+        return isAsStrictAs(other) && keysWithPositions(argumentPositions(), position -> position)
+                .containsAll(other.keysWithPositions(other.argumentPositions(), passed::get));
     }
 
     /**
@@ -58,10 +64,36 @@ public record LockedAnnotationDeclaration(Method method, Method annotatedMethod,
     }
 
     private List<String> keysWithPositionalArguments() {
-        List<String> names = ParameterNames.of(annotatedMethod).orElse(List.of());
-        return normalizedKeyExpressions().stream().map(key -> VARIABLE.matcher(key).replaceAll(variable -> "#"
-                + (variable.group(1) != null ? variable.group(1)
-                        : names.contains(variable.group(2)) ? names.indexOf(variable.group(2)) : "$2"))).toList();
+        return keysWithPositions(positionsIn(annotatedMethod), position -> position);
+    }
+
+    private List<String> keysWithPositions(Map<String, Integer> positions, IntUnaryOperator renumbering) {
+        return normalizedKeyExpressions().stream().map(key -> LITERAL_OR_VARIABLE.matcher(key).replaceAll(found -> {
+            Integer position = positions.get(found.group(1));
+            return position == null ? "$0" : "#" + renumbering.applyAsInt(position);
+        })).toList();
+    }
+
+    /** The argument that each variable of a key stands for. */
+    Map<String, Integer> argumentPositions() {
+        Map<String, Integer> found = positionsIn(method);
+        List<String> annotatedNames = ParameterNames.of(annotatedMethod).orElse(List.of());
+        annotatedNames.forEach(name -> found.putIfAbsent(name, found.get("a" + annotatedNames.indexOf(name))));
+        return found;
+    }
+
+    /** Later entries win as in Spring's own expressions, where #p1 is the second argument even if the first is p1. */
+    private static Map<String, Integer> positionsIn(Method method) {
+        List<String> names = ParameterNames.of(method).orElse(List.of());
+        Map<String, Integer> found = new HashMap<>();
+        for (int i = 0; i < method.getParameterCount(); i++) {
+            found.put("a" + i, i);
+            found.put("p" + i, i);
+            if (i < names.size()) {
+                found.put(names.get(i), i);
+            }
+        }
+        return found;
     }
 
     /** Includes inherited methods. The map's keys come from {@link #findMostSpecificMethod}. */

@@ -11,7 +11,6 @@ import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -86,7 +85,7 @@ final class LockedKey {
         this.findings = findings;
         this.names = ParameterNames.of(method).orElse(List.of());
         this.annotatedNames = ParameterNames.of(annotated).orElse(List.of());
-        this.positions = positions();
+        this.positions = declaration.argumentPositions();
         this.types = typesOf(annotated.getDeclaringClass());
         try {
             this.expression = new SpelExpressionParser().parseRaw(text);
@@ -258,20 +257,6 @@ final class LockedKey {
                 return new StandardTypeLocator().findType(name);
             }
         };
-    }
-
-    /** Later entries win as in Spring's own expressions, where #p1 is the second argument even if the first is p1. */
-    private Map<String, Integer> positions() {
-        Map<String, Integer> found = new HashMap<>();
-        for (int i = 0; i < method.getParameterCount(); i++) {
-            found.put("a" + i, i);
-            found.put("p" + i, i);
-            if (i < names.size()) {
-                found.put(names.get(i), i);
-            }
-        }
-        annotatedNames.forEach(name -> found.putIfAbsent(name, found.get("a" + annotatedNames.indexOf(name))));
-        return found;
     }
 
     private static Stream<SpelNode> nodes(SpelNode node) {
