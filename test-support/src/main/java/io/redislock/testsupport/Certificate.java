@@ -21,9 +21,15 @@ public record Certificate(Path pem, Path key) {
 
     public static Certificate selfSigned(Path folder)
             throws IOException, InterruptedException, GeneralSecurityException {
+        return selfSigned(folder, "ip:127.0.0.1");
+    }
+
+    /** For another name, in keytool's notation, such as {@code dns:localhost}. */
+    public static Certificate selfSigned(Path folder, String name)
+            throws IOException, InterruptedException, GeneralSecurityException {
         Path store = folder.resolve("store.p12");
         Process keytool = new ProcessBuilder(Path.of(System.getProperty("java.home"), "bin", "keytool").toString(),
-                "-genkeypair", "-alias", "redis", "-keyalg", "EC", "-dname", "CN=redis", "-ext", "SAN=ip:127.0.0.1",
+                "-genkeypair", "-alias", "redis", "-keyalg", "EC", "-dname", "CN=redis", "-ext", "SAN=" + name,
                 "-storetype", "PKCS12", "-keystore", store.toString(), "-storepass", PASSWORD)
                 .redirectErrorStream(true).start();
         String said = new String(keytool.getInputStream().readAllBytes(), Charset.defaultCharset());

@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.lettuce.cluster;
 
+import io.lettuce.core.RedisConnectionException;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.lettuce.core.cluster.SlotHash;
 import io.lettuce.core.codec.StringCodec;
@@ -7,6 +8,7 @@ import io.redislock.reactor.internal.lettuce.command.Redirection;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
 import io.redislock.reactor.internal.lettuce.command.SameSlotNames;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
+import io.redislock.reactor.internal.lettuce.connection.ConnectFailures;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
 import io.redislock.reactor.internal.lettuce.connection.OverlappingAttempts;
 import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
@@ -21,8 +23,10 @@ import java.time.Duration;
 import java.util.BitSet;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -86,13 +90,35 @@ public final class ClusterConnections implements Connections {
         this.refresh = new TopologyRefresher(slots, nodes, connections, addresses, promotions, recheck::requestRun);
     }
 
-    /** Connects to the masters that the client knows, which may be out of date. Never fails. */
+    /** Connects to the masters that the client knows, which may be out of date. Fails if no master can be reached. */
     Mono<Void> connect() {
         Set<String> masters = slots.masterAddresses();
-        return MultiServerReplyCollector.collectWithGracePeriod(masters.stream().map(this::connect).toList(),
-                        START_GRACE)
+        Queue<Throwable> failures = new ConcurrentLinkedQueue<>();
+        return MultiServerReplyCollector.collectWithGracePeriod(
+                        masters.stream().map(master -> connect(master).doOnError(failures::add)).toList(), START_GRACE)
+                .delayUntil(connected -> connected.isEmpty()
+                        ? findAnyMaster(masters).switchIfEmpty(Mono.error(() -> unreachable(failures))) : Mono.empty())
                 .doOnNext(connected -> refresh.requestRefresh(connected.size() < masters.size()))
                 .then();
+    }
+
+    /** Other nodes may know of a successor. A master that refuses writes for now still answers, which is enough. */
+    private Mono<String> findAnyMaster(Set<String> failed) {
+        Set<String> tried = ConcurrentHashMap.newKeySet();
+        tried.addAll(failed);
+        return refresh.refreshFromAllNodes().flatMap(answered -> {
+            Set<String> masters = slots.masterAddresses();
+            // With cache(), the first success does not cancel the other attempts.
+            return masters.contains(answered) ? Mono.just(answered) : Flux.fromIterable(masters).filter(tried::add)
+                    .flatMap(successor -> connect(successor).onErrorComplete().cache());
+        }).next();
+    }
+
+    private static RedisConnectionException unreachable(Queue<Throwable> failures) {
+        RedisConnectionException all = new RedisConnectionException("No primary of the Cluster can be reached at the "
+                + "address that it announces: " + ConnectFailures.describe(failures.element()));
+        failures.forEach(all::addSuppressed);
+        return all;
     }
 
     private Mono<String> connect(String address) {

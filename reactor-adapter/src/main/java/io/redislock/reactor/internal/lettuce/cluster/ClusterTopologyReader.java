@@ -93,14 +93,22 @@ final class ClusterTopologyReader {
         Set<String> sources = new HashSet<>(suspects);
         sources.retainAll(open.keySet());
         sources.addAll(randomSample(open.keySet().stream()));
-        sources.addAll(randomSample(Stream.concat(seeds.stream(), knownNodes().map(RedisClusterNode::getUri))
-                .map(Redirection::address)
+        sources.addAll(randomSample(knownAddresses()
                 .filter(address -> mayConnectTo.test(address) && !open.containsKey(address)
                         && !temporaryConnectionAddresses.contains(address))));
         return Flux.fromIterable(sources).flatMap(source -> {
             StatefulRedisConnection<String, String> connection = open.get(source);
             return connection == null ? queryUnconnectedNode(source) : queryView(source, connection);
         });
+    }
+
+    /** Likewise, but asks every seed and known node, on a temporary connection. */
+    Flux<TopologyView> queryAllNodes() {
+        return Flux.fromIterable(knownAddresses().distinct().toList()).flatMap(this::queryUnconnectedNode);
+    }
+
+    private Stream<String> knownAddresses() {
+        return Stream.concat(seeds.stream(), knownNodes().map(RedisClusterNode::getUri)).map(Redirection::address);
     }
 
     Mono<TopologyView> queryView(String source, StatefulRedisConnection<String, String> open) {

@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicBoolean;
+import reactor.core.publisher.Flux;
 
 /**
  * Updates the {@link SlotMap} in the background, and combines a burst of requests into few refreshes. A frozen node
@@ -63,12 +64,21 @@ final class TopologyRefresher {
         topologyReader.queryRandomSampleOfNodes(workingConnections(), mastersToQuery,
                 address -> includeUnconnected && !isConnecting(address))
                 .filter(view -> !stopped)
-                .subscribe(view -> {
-                    Set<String> losers = refresh.mergeView(view, workingConnections().keySet());
-                    promotions.onViewMerged(view, losers.stream().anyMatch(this::hasFailed));
-                    losers.forEach(this::rerouteCommandsFrom);
-                    addressVerifier.checkSuspectAddresses(view, slots);
-                });
+                .subscribe(view -> apply(view, refresh));
+    }
+
+    /** Emits the address of each node of this Cluster that answers, once its view has been applied. */
+    Flux<String> refreshFromAllNodes() {
+        SlotMap.ViewMerger refresh = slots.createMergerForRefresh();
+        return topologyReader.queryAllNodes().filter(view -> !view.nodes().isEmpty())
+                .doOnNext(view -> apply(view, refresh)).map(TopologyView::sourceAddress);
+    }
+
+    private void apply(TopologyView view, SlotMap.ViewMerger refresh) {
+        Set<String> losers = refresh.mergeView(view, workingConnections().keySet());
+        promotions.onViewMerged(view, losers.stream().anyMatch(this::hasFailed));
+        losers.forEach(this::rerouteCommandsFrom);
+        addressVerifier.checkSuspectAddresses(view, slots);
     }
 
     /** A refresh skips a master that is being connected to, because a second handshake would slow down the first. */
