@@ -1,6 +1,9 @@
 package io.redislock.spring.boot.jobs
 
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry
+import io.micrometer.observation.Observation
+import io.micrometer.observation.ObservationHandler
+import io.micrometer.observation.ObservationRegistry
 import io.redislock.reactor.ReactiveRedisLocks
 import io.redislock.spring.boot.Locked
 import io.redislock.spring.boot.RedisLockAutoConfiguration
@@ -12,6 +15,7 @@ import java.time.temporal.ChronoUnit.HOURS
 import java.util.concurrent.CompletableFuture
 import java.util.concurrent.CopyOnWriteArrayList
 import java.util.concurrent.ScheduledFuture
+import java.util.concurrent.atomic.AtomicInteger
 import java.util.function.Supplier
 import kotlinx.coroutines.flow.Flow
 import kotlinx.coroutines.flow.flow
@@ -33,7 +37,9 @@ import org.springframework.scheduling.TaskScheduler
 import org.springframework.scheduling.Trigger
 import org.springframework.scheduling.annotation.EnableScheduling
 import org.springframework.scheduling.annotation.Scheduled
+import org.springframework.scheduling.annotation.SchedulingConfigurer
 import org.springframework.scheduling.concurrent.ConcurrentTaskScheduler
+import org.springframework.scheduling.config.ScheduledTaskRegistrar
 import org.springframework.scheduling.support.CronTrigger
 import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
@@ -42,13 +48,39 @@ import reactor.core.publisher.Mono
 internal abstract class JobInstances {
     class Work {
         val runs = CopyOnWriteArrayList<String>()
+        val unfinished = AtomicInteger()
 
         @Volatile
         var step: Mono<*> = Mono.empty<Unit>()
 
         fun run(name: String): Mono<Void> = Mono.defer {
             runs.add(name)
-            step.then()
+            Mono.using(unfinished::incrementAndGet, { step.then() }, { unfinished.decrementAndGet() })
+        }
+    }
+
+    /** Spring observes each trigger until its publisher has ended. */
+    class Triggers :
+        SchedulingConfigurer,
+        ObservationHandler<Observation.Context> {
+        val unfinished = AtomicInteger()
+
+        override fun configureTasks(tasks: ScheduledTaskRegistrar) {
+            val registry = ObservationRegistry.create()
+            registry.observationConfig().observationHandler(this)
+            tasks.setObservationRegistry(registry)
+        }
+
+        override fun supportsContext(context: Observation.Context) = true
+
+        override fun onStart(context: Observation.Context) {
+            context.put(Triggers::class.java, this)
+            unfinished.incrementAndGet()
+        }
+
+        /** A cancel can follow the end, and stops the observation again. */
+        override fun onStop(context: Observation.Context) {
+            if (context.remove(Triggers::class.java) != null) unfinished.decrementAndGet()
         }
     }
 
@@ -121,6 +153,7 @@ internal abstract class JobInstances {
     }
 
     protected val work = Work()
+    private val triggers = Triggers()
     private val resources = mutableListOf<AutoCloseable>()
     protected val redis by lazy { EmbeddedRedis.start().closedAfterwards() }
 
@@ -129,10 +162,10 @@ internal abstract class JobInstances {
 
     protected fun <T : AutoCloseable> T.closedAfterwards() = also(resources::add)
 
-    /** A run that was not meant to happen would have begun within the pause. */
+    /** No further run can begin once every trigger has ended or is inside the work. */
     protected fun awaitRuns(count: Int) {
         Await.until("the job has run $count times") { work.runs.size >= count }
-        Thread.sleep(300)
+        Await.until("no trigger is undecided") { triggers.unfinished.get() <= work.unfinished.get() }
         assertThat(work.runs).hasSize(count)
     }
 
@@ -146,6 +179,7 @@ internal abstract class JobInstances {
             TestPropertyValues.of("cron=0 0 ${tick.hour} * * *", "redislock.connection.url=$uri")
                 .and(*properties.toTypedArray()).applyTo(this)
             beanFactory.registerSingleton("work", work)
+            beanFactory.registerSingleton("triggers", triggers)
             beanFactory.registerSingleton("meters", instance.meters)
             registerBean("taskScheduler", TaskScheduler::class.java, Supplier { instance })
             beans?.invoke(this)

@@ -127,7 +127,7 @@ internal class SchedulerSettingsTest : JobInstances() {
     fun applicationFindsNoConfigurerOfOurs() {
         val instance = start(OfMono::class.java)
 
-        assertThat(instance.context.getBeanNamesForType(SchedulingConfigurer::class.java)).isEmpty()
+        assertThat(instance.context.getBeanNamesForType(SchedulingConfigurer::class.java)).containsExactly("triggers")
     }
 
     @Test
