@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockInfo;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.thread.CallingThread;
+import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
@@ -33,12 +34,12 @@ final class Claim {
     /** A loser that looked sooner would find the claim provisional, and compete for Redis with the winners. */
     private static final Duration WINNERS_USUAL_TIME = Duration.ofMillis(200);
 
+    private final TimeSource time;
     private final ReactiveRedisLocks locks;
     private final List<String> keys;
     private final String claimant;
     private final Context context;
-    /** Drawn on the scheduler's thread, because that can block. */
-    private final UUID id = UUID.randomUUID();
+    private final UUID id;
     private final AtomicInteger attempts = new AtomicInteger();
     @GuardedBy("this")
     private Mono<?> lastOperation = Mono.empty();
@@ -49,7 +50,9 @@ final class Claim {
     private volatile @Nullable String winner;
 
     /** @param claimant is stored in the keys, for the other instances to read */
-    Claim(ReactiveRedisLocks locks, List<String> keys, String claimant, Context context) {
+    Claim(TimeSource time, ReactiveRedisLocks locks, List<String> keys, UUID id, String claimant, Context context) {
+        this.time = time;
+        this.id = id;
         this.locks = locks;
         this.keys = keys;
         this.claimant = claimant;
@@ -63,7 +66,7 @@ final class Claim {
 
     Mono<Status> take() {
         return inTurn(() -> takeAll().flatMap(won -> won ? Mono.just(Status.OURS)
-                : Mono.delay(WINNERS_USUAL_TIME).then(read())));
+                : time.delayThenLeaveTimerThread(WINNERS_USUAL_TIME).then(read())));
     }
 
     /** Gives up this instance's own claim first. */

@@ -17,6 +17,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Objects;
+import java.util.UUID;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Function;
 import java.util.stream.Collectors;
@@ -48,14 +49,14 @@ public final class CronTicks {
     /** A timer can fire before its tick if the clock has been set back, by this much or a tenth of the period. */
     private static final Duration EARLIEST = Duration.ofMinutes(1);
     private static final int EARLY_PART_OF_PERIOD = 10;
+    private static final TimeSource TIME = TimeSource.SYSTEM;
 
     private final Method method;
     private final String name;
     private final boolean skipIfBusy;
     private final JobSchedule schedule;
     private final JobEnvironment environment;
-    private final PerSubjectThrottle missedWarnings =
-            new PerSubjectThrottle(TimeSource.SYSTEM, Duration.ofMinutes(1), 1);
+    private final PerSubjectThrottle missedWarnings = new PerSubjectThrottle(TIME, Duration.ofMinutes(1), 1);
     private final AtomicBoolean warnedOfRival = new AtomicBoolean();
 
     private volatile boolean calledByScheduler;
@@ -103,13 +104,14 @@ public final class CronTicks {
         Instant due = tickAt(schedule, now);
         DrainHold drain = new DrainHold();
         String claimant = environment.applicationName() + "/" + name;
-        Claim claim = new Claim(terms.locks,
+        // Like an owner value, the ID needs a secure generator. That may block, so this runs on the scheduler's thread.
+        Claim claim = new Claim(TIME, terms.locks,
                 List.of(claimPrefix(terms.keys, schedule) + due, claimPrefix(terms.keys, claimant) + due),
-                claimant, Context.of(context).put(DrainHold.class, drain));
-        TickTimes times = new TickTimes(WaitBudget.totalWait(terms.options),
+                UUID.randomUUID(), claimant, Context.of(context).put(DrainHold.class, drain));
+        TickTimes times = new TickTimes(TIME, WaitBudget.totalWait(terms.options),
                 Duration.between(now, Objects.requireNonNullElse(schedule.tickAfter(due), due)),
                 () -> environment.isClosed() || drain.hasDrainBegun());
-        Tick tick = new Tick(claim, times, drain, skipIfBusy);
+        Tick tick = new Tick(TIME, claim, times, drain, skipIfBusy);
         AtomicBoolean reported = new AtomicBoolean();
         Runnable report = () -> {
             if (!reported.getAndSet(true)) {

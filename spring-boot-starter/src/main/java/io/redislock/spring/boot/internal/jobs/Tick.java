@@ -5,6 +5,7 @@ import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.holding.DrainHold;
+import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EnclosingWork;
 import io.redislock.reactor.internal.work.SingleLockGuard;
@@ -13,7 +14,6 @@ import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.jobs.Claim.Status;
 import java.time.Duration;
 import java.util.Objects;
-import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BiConsumer;
@@ -52,6 +52,7 @@ public final class Tick {
     private static final long FIRST_PAUSE_MILLIS = 16;
     private static final long LONGEST_PAUSE_MILLIS = 256;
 
+    private final TimeSource time;
     private final Claim claim;
     private final TickTimes times;
     private final DrainHold drain;
@@ -70,7 +71,8 @@ public final class Tick {
     private volatile @Nullable TickOutcome outcome;
 
     /** @param drain must be in the context of the claim's calls */
-    Tick(Claim claim, TickTimes times, DrainHold drain, boolean skipIfBusy) {
+    Tick(TimeSource time, Claim claim, TickTimes times, DrainHold drain, boolean skipIfBusy) {
+        this.time = time;
         this.claim = claim;
         this.times = times;
         this.drain = drain;
@@ -82,7 +84,7 @@ public final class Tick {
         return Mono.defer(() -> mayClaim() ? claim.take() : claim.look())
                 .doOnError(failure -> obstacle = failure).onErrorReturn(unavailable(), Status.UNKNOWN)
                 .flatMapMany(status -> onStatus(status) ? asWinner(job) : Flux.empty())
-                .concatWith(Mono.defer(() -> outcome == null ? Mono.delay(nextPause()).then() : Mono.empty()))
+                .concatWith(Mono.defer(() -> outcome == null ? pause() : Mono.empty()))
                 .repeat(() -> outcome == null)
                 .doOnError(failure -> outcome = result == TickOutcome.CUT_OFF ? result : TickOutcome.FAILED)
                 .doFinally(signal -> claim.release().doFinally(released -> drain.dispose()).subscribe());
@@ -134,13 +136,14 @@ public final class Tick {
         return state;
     }
 
-    private synchronized Duration nextPause() {
+    private synchronized Mono<Void> pause() {
         pauseMillis = Math.min(LONGEST_PAUSE_MILLIS, 2 * pauseMillis);
-        return Duration.ofMillis(ThreadLocalRandom.current().nextLong(pauseMillis / 8, pauseMillis));
+        long jittered = time.random().nextLong(pauseMillis / 8, pauseMillis);
+        return time.delayThenLeaveTimerThread(Duration.ofMillis(jittered)).then();
     }
 
     private Flux<Object> asWinner(Flux<Object> job) {
-        Mono<Boolean> renewal = Mono.delay(RENEWAL_INTERVAL)
+        Mono<Boolean> renewal = time.delayThenLeaveTimerThread(RENEWAL_INTERVAL)
                 .flatMap(due -> mustYield() ? Mono.just(false) : claim.renew().onErrorReturn(true));
         return Flux.using(() -> renewal.repeat(() -> isIn(State.CLAIMED)).all(Boolean::booleanValue)
                                 .filter(held -> !held).subscribe(lost -> yieldClaim()),

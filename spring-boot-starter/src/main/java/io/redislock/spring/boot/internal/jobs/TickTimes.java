@@ -1,6 +1,7 @@
 package io.redislock.spring.boot.internal.jobs;
 
 import io.redislock.reactor.internal.time.Durations;
+import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.spring.boot.internal.jobs.Claim.Status;
 import java.time.Duration;
 import java.time.Instant;
@@ -18,14 +19,16 @@ final class TickTimes {
     /** How long a stopping instance waits for Redis after the head start. */
     private static final Duration LAST_PATIENCE = Duration.ofSeconds(2);
 
+    private final TimeSource time;
     private final Instant endOfWait;
     private final Instant endOfClaiming;
     private final Instant nextTick;
     private final BooleanSupplier stopping;
     private volatile @Nullable Instant endOfHeadStart;
 
-    TickTimes(Duration wait, Duration untilNextTick, BooleanSupplier stopping) {
-        Instant now = Instant.now();
+    TickTimes(TimeSource time, Duration wait, Duration untilNextTick, BooleanSupplier stopping) {
+        this.time = time;
+        Instant now = now();
         this.nextTick = now.plus(untilNextTick);
         this.endOfWait = now.plus(Durations.min(wait, untilNextTick));
         this.endOfClaiming = now.plus(Durations.min(Durations.max(wait, SHORTEST_CLAIMING), untilNextTick));
@@ -41,7 +44,7 @@ final class TickTimes {
         if (endOfHeadStart != null || !isStopping()) {
             return false;
         }
-        endOfHeadStart = Instant.now().plus(Durations.min(HEAD_START, until(endOfClaiming).dividedBy(2)));
+        endOfHeadStart = now().plus(Durations.min(HEAD_START, until(endOfClaiming).dividedBy(2)));
         return true;
     }
 
@@ -73,11 +76,15 @@ final class TickTimes {
         return until(nextTick).plus(CLOCK_DIFFERENCE);
     }
 
-    private static boolean isPast(Instant time) {
-        return until(time).isZero();
+    private boolean isPast(Instant deadline) {
+        return until(deadline).isZero();
     }
 
-    private static Duration until(Instant time) {
-        return Durations.max(Duration.between(Instant.now(), time), Duration.ZERO);
+    private Duration until(Instant deadline) {
+        return Durations.max(Duration.between(now(), deadline), Duration.ZERO);
+    }
+
+    private Instant now() {
+        return Instant.ofEpochMilli(time.wallMillis());
     }
 }

@@ -6,6 +6,7 @@ import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.List;
+import java.util.UUID;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -36,8 +37,10 @@ class CancelledTickTest {
             return Mono.never();
         }));
         DrainHold drain = new DrainHold();
-        Tick tick = new Tick(new Claim(locks, List.of("claim"), "shop", Context.of(DrainHold.class, drain)),
-                new TickTimes(MINUTE, MINUTE, drain::hasDrainBegun), drain, false);
+        TimeSource time = TimeSource.SYSTEM;
+        Claim claim = new Claim(time, locks, List.of("claim"), UUID.randomUUID(), "shop",
+                Context.of(DrainHold.class, drain));
+        Tick tick = new Tick(time, claim, new TickTimes(time, MINUTE, MINUTE, drain::hasDrainBegun), drain, false);
         AtomicReference<TickOutcome> reported = new AtomicReference<>();
 
         tick.run(Flux.never()).doOnCancel(() -> reported.set(tick.outcome())).subscribe().dispose();
