@@ -17,7 +17,13 @@ public record HolderNote(String instance, long sinceMillis) {
     private static final Pattern INSTANCE_NAME_PATTERN =
             Pattern.compile("[^\\p{Cc}\\p{Cf}\\p{Cs}\\p{Zl}\\p{Zp}]{1,200}");
     private static final Pattern NOTE_PATTERN = Pattern.compile("(\\d{1,15}) (" + INSTANCE_NAME_PATTERN + ")");
+    private static final Pattern OWNER_TOKEN_PATTERN = Pattern.compile("[0-9a-f]{32}");
     private static final int HASH_DIGITS = 24;
+
+    /** Only a lease gets a note, and its owner value is an {@link OwnerToken}. A key from {@code take} has none. */
+    public static boolean mayExistFor(String owner) {
+        return OWNER_TOKEN_PATTERN.matcher(owner).matches();
+    }
 
     /** The owner value is hashed, because a client that lists keys could otherwise use it to release the lock. */
     public static String noteKeyFor(LockKey key, String owner) {

@@ -93,8 +93,9 @@ record LettuceInspectionStore(Connections connections) implements InspectionStor
 
     @Override
     public Mono<String> readHolderNote(LockKey key, String owner, Duration timeout) {
-        return sendRequest(StoreRequest.eval(READ_NOTE_SCRIPT, noteKey(key, owner)), true, timeout)
-                .flatMap(Mono::justOrEmpty);
+        return !HolderNote.mayExistFor(owner) ? Mono.empty()
+                : sendRequest(StoreRequest.eval(READ_NOTE_SCRIPT, noteKey(key, owner)), true, timeout)
+                        .flatMap(Mono::justOrEmpty);
     }
 
     @Override
