@@ -23,7 +23,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
@@ -202,9 +201,8 @@ public final class QuorumLockStore implements LockStore, InFlightLimiterProvider
                 .flatMap(member -> member.release(key, value, timeout).map(Answer::resent)
                         .doOnError(failure -> member.releaseLater(key, value, timeout)).onErrorReturn(true))
                 .reduce(Boolean::logicalOr)
-                .elapsed(time.timerScheduler())
-                .flatMap(uncertain -> uncertain.getT2() ? Mono.just(false)
-                        : isFree(key, timeout).delaySubscription(anyPause(uncertain.getT1(), timeout),
+                .flatMap(uncertain -> uncertain ? Mono.just(false)
+                        : isFree(key, timeout).delaySubscription(pauseAfterSplit(votes, own, timeout),
                                 time.timerScheduler()))
                 .cache() // so that the releases are never cancelled
                 .timeout(Duration.ofNanos(Math.max(0, timeout.minus(votes.age()).toNanos())), Mono.just(false),
@@ -216,10 +214,14 @@ public final class QuorumLockStore implements LockStore, InFlightLimiterProvider
                 .map(votes -> votes.isMajority(Optional::isEmpty));
     }
 
-    /** Callers that have split the votes would split them again if they all came back at once. */
-    private Duration anyPause(long roundTripMillis, Duration timeout) {
-        long longest = Math.min(share(timeout).toNanos(), TimeUnit.MILLISECONDS.toNanos(2 * roundTripMillis));
-        return Duration.ofNanos(time.random().nextLong(Math.max(MOMENT.toNanos(), longest)));
+    /**
+     * Callers that have split the votes split them again, unless one is ahead by its distance to the farthest server.
+     * The one that has won the first server goes ahead. Jitter decides if they list the servers in different orders.
+     */
+    private Duration pauseAfterSplit(Votes<?> votes, List<QuorumMember> own, Duration timeout) {
+        long lead = Math.min(share(timeout).toNanos(), 2 * votes.slowestReply().toNanos());
+        boolean goesAhead = own.contains(votes.saying(any -> true).get(0));
+        return Duration.ofNanos((goesAhead ? 0 : lead) + time.random().nextLong(Math.max(MOMENT.toNanos(), lead)));
     }
 
     private AcquireReply busy(Votes<AcquireReply> votes) {

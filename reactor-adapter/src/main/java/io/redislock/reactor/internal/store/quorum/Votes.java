@@ -41,6 +41,7 @@ final class Votes<T> {
     private @Nullable Duration waitingFor;
     private Disposable timer = Disposables.disposed();
     private boolean allSent;
+    private Duration slowestReply = Duration.ZERO;
 
     private Votes(TimeSource time, Quorum quorum, Function<Votes<T>, @Nullable Duration> patience,
             MonoSink<Votes<T>> sink) {
@@ -114,6 +115,11 @@ final class Votes<T> {
 
     Duration age() {
         return Duration.ofNanos(time.nanoTime() - startNanos);
+    }
+
+    /** Unlike the age, this leaves out the wait for members that have not answered. */
+    Duration slowestReply() {
+        return slowestReply;
     }
 
     boolean isMajority(Predicate<? super T> which) {
@@ -208,6 +214,7 @@ final class Votes<T> {
             record(() -> {
                 counted = answer.reply();
                 answers.add(answer);
+                slowestReply = age();
             });
         }
 

@@ -16,13 +16,18 @@ import io.redislock.reactor.support.FaultyLockStore;
 import io.redislock.reactor.support.FaultyLockStore.Fault;
 import io.redislock.reactor.support.VirtualTime;
 import io.redislock.test.internal.ReactorClock;
+import java.lang.reflect.InvocationHandler;
+import java.lang.reflect.Proxy;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.List;
+import java.util.Random;
 import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.publisher.Mono;
 import reactor.test.scheduler.VirtualTimeScheduler;
@@ -148,6 +153,42 @@ class QuorumSplitTest {
         assertThat(first.value("key")).isEmpty();
         assertThat(reply(quorum.take(KEY, "ours", LONG, TIMEOUT))).isCompletedWithValue(TakeReply.BUSY);
         assertThat(first.value("key")).isEmpty();
+    }
+
+    /** The callers start together, and each reaches another of the two remaining servers 40 ms sooner. */
+    @ParameterizedTest
+    @CsvSource({"true, 100", "false, 75"})
+    void callersNearDifferentServersSoonSettleTheirSplit(boolean listServersAlike, int leastSettled) {
+        third.unreachable(true);
+        Random random = new Random(1);
+        TimeSource seeded = proxy(TimeSource.class, (self, method, arguments) ->
+                method.getName().equals("random") ? random : method.invoke(clock, arguments));
+        LockStore one = new QuorumLockStore(List.of(first, distant(second), third), seeded);
+        LockStore other = new QuorumLockStore(listServersAlike ? List.of(distant(first), second, third)
+                : List.of(second, distant(first), third), seeded);
+        int settled = 0;
+
+        for (int round = 0; round < 100; round++) {
+            LockKey key = LockKey.of("", "key" + round);
+            List<CompletableFuture<TakeReply>> replies = Stream.of(one, other).map(caller ->
+                    caller.take(key, caller.toString(), LONG, TIMEOUT).map(Answer::reply).toFuture()).toList();
+            time.advanceTimeBy(TIMEOUT.dividedBy(2));
+            settled += replies.stream().filter(reply -> reply.getNow(null) == TakeReply.TAKEN).count() == 1 ? 1 : 0;
+        }
+
+        assertThat(settled).isGreaterThanOrEqualTo(leastSettled);
+    }
+
+    private LockStore distant(LockStore server) {
+        Duration eachWay = Duration.ofMillis(40);
+        return proxy(LockStore.class, (self, method, arguments) ->
+                method.getReturnType() != Mono.class ? method.invoke(server, arguments)
+                        : Mono.delay(eachWay).then(Mono.fromCallable(() -> method.invoke(server, arguments)))
+                                .flatMap(command -> (Mono<?>) command).delayElement(eachWay));
+    }
+
+    private static <T> T proxy(Class<T> type, InvocationHandler calls) {
+        return type.cast(Proxy.newProxyInstance(type.getClassLoader(), new Class<?>[] {type}, calls));
     }
 
     /** Wins only the first server, which has this latency. The rival leaves the second at once. */
