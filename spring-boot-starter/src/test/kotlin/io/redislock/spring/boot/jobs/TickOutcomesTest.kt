@@ -2,6 +2,7 @@ package io.redislock.spring.boot.jobs
 
 import io.redislock.spring.boot.Locked
 import io.redislock.spring.boot.support.FlushedLog
+import io.redislock.testsupport.Await
 import io.redislock.testsupport.Documentation
 import java.time.Duration
 import java.util.concurrent.CompletableFuture
@@ -30,6 +31,12 @@ internal class TickOutcomesTest : JobInstances() {
         open fun run(): Mono<Void> = work.run("job")
     }
 
+    open class WithResult(private val work: Work) {
+        @Scheduled(cron = CRON, zone = "UTC")
+        @Locked("'job'")
+        open fun run(): Mono<Int> = work.run("job").thenReturn(1)
+    }
+
     @ParameterizedTest
     @ValueSource(classes = [OfMono::class, OfFlux::class, Suspending::class, OfFlow::class])
     fun countersStartAtZeroAndTellARunFromASkip(job: Class<*>) {
@@ -46,14 +53,39 @@ internal class TickOutcomesTest : JobInstances() {
         loser.awaitOutcomes("elsewhere")
     }
 
+    /** A scrape can see the start while the job runs, but never the cut-off, because the web server stops first. */
+    @ParameterizedTest
+    @ValueSource(classes = [OfMono::class, OfFlux::class, Suspending::class, OfFlow::class])
+    fun runThatAShutdownCutsOffIsCountedAtItsStartAndLogged(job: Class<*>, log: CapturedOutput) {
+        work.step = Mono.never<Unit>()
+        val (winner, loser) = List(2) { start(job, properties = listOf("redislock.drain-timeout=100ms")) }
+        val starts = listOf(winner, loser).map {
+            it.meters.get("redislock.ticks.started").tag("task", job.name + ".run").counter()
+        }
+        assertThat(starts.map { it.count() }).containsExactly(0.0, 0.0)
+
+        winner.trigger()
+        awaitRuns(1)
+        loser.trigger()
+
+        loser.awaitOutcomes("elsewhere")
+        assertThat(starts.map { it.count() }).containsExactly(1.0, 0.0)
+        assertThat(winner.outcomes()).isEmpty()
+        winner.context.close()
+        Await.until("it is logged") { "The lock \"job\" was lost" in FlushedLog.read(log) }
+    }
+
     @Test
     fun alertsNameOnlyCountersThatExist() {
         val rules = Documentation.topFolder().resolve("docs/alerts.yml").readText().substringAfter("redislock-jobs")
         val outcomes = Regex("outcome=~?\"(.*?)\"").findAll(rules).flatMap { it.groupValues[1].split("|") }.toList()
+        val names = Regex("[ (](redislock_\\w+)_total").findAll(rules).map { it.groupValues[1].replace('_', '.') }
 
-        val counters = start(OfMono::class.java).meters.get("redislock.ticks").tagKeys("task").counters()
+        val meters = start(OfMono::class.java).meters
+        val counters = meters.get("redislock.ticks").tagKeys("task").counters()
 
-        assertThat(rules).contains("redislock_ticks_total")
+        assertThat(names.toSet()).containsExactlyInAnyOrder("redislock.ticks", "redislock.ticks.started")
+            .allMatch { meters.find(it).tagKeys("task").counter() != null }
         assertThat(outcomes).isNotEmpty().isSubsetOf(counters.map { it.id.getTag("outcome") })
     }
 
@@ -87,6 +119,29 @@ internal class TickOutcomesTest : JobInstances() {
         instance.trigger()
 
         instance.awaitOutcomes("ran")
+        assertThat(instance.meters.get("redislock.ticks.started").counter().count()).isEqualTo(1.0)
+    }
+
+    @Test
+    @Tag("slow")
+    fun tickHasRunAlthoughAdviceTurnedAnEarlierFailureIntoAValue(log: CapturedOutput) {
+        val fallbacks = AtomicInteger()
+        val instance = start(WithResult::class.java, properties = listOf("redislock.wait-at-most=1m")) {
+            aroundEachRun { job ->
+                job.cast(Any::class.java).onErrorResume { Mono.just(fallbacks.incrementAndGet()) }
+            }
+        }
+        start().locks.take("job", "a rival", Duration.ofMinutes(1)).block()
+        instance.trigger()
+        instance.awaitWaitingForItsKey()
+
+        redis.kill()
+        Await.until("the advice has fallen back") { fallbacks.get() > 0 }
+        redis.restart()
+
+        instance.awaitOutcomes("ran")
+        awaitRuns(1)
+        assertThat(FlushedLog.read(log)).doesNotContain("Unexpected error")
     }
 
     @ParameterizedTest
@@ -116,13 +171,14 @@ internal class TickOutcomesTest : JobInstances() {
 
     @Test
     @Tag("slow")
-    fun outageOverATickIsAMiss() {
+    fun outageOverATickIsAMissThatAnotherInstanceMayHaveRun(log: CapturedOutput) {
         val instance = start(OfMono::class.java, properties = listOf("redislock.wait-at-most=1s"))
         redis.kill()
 
         instance.trigger()
 
         instance.awaitOutcomes("missed")
+        assertThat(FlushedLog.read(log)).contains("Another instance may have run it").doesNotContain("never run later")
     }
 
     @Test

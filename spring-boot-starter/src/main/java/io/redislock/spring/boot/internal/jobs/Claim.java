@@ -18,65 +18,75 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 
 /**
- * One instance's view of the claim for one tick. The claim has several keys, of which a winner needs all. It is
- * <i>provisional</i> while they expire within {@link #LEASE}, and <i>final</i> if they last longer. They are set with
+ * One instance's view of the claim for one tick. A winner needs both of the claim's keys. They are set with
  * {@code take}, which holds no lease and so shows in no meter.
  *
+ * <p>The claim is <i>provisional</i> while its keys expire within {@link #LEASE}, and <i>final</i> if they last longer.
+ * Other releases read it in the same way, so the lease must not grow. It has room for only one slow round trip, which
+ * is why both keys are renewed at the same time.
+ *
  * <p>Operations run one after another, and are never cancelled, because a renewal that came late would shorten a final
- * claim. One that fails may still have changed a key, so each attempt has a value of its own, and releases the last.
- * Their replies bypass the locks' configured scheduler, in whose queue a provisional claim could expire.
+ * claim. An operation that fails may still have changed a key. Each attempt to take the claim therefore releases the
+ * previous attempt's value, and uses a new one. Replies bypass the locks' configured scheduler, in whose queue a
+ * provisional claim could expire.
  */
 final class Claim {
 
     enum Status { OURS, PROVISIONAL, FINAL, FREE, UNKNOWN }
 
+    /** One key is named after the cron's text, and the other after the claimant. */
+    record Keys(String ofCron, String ofClaimant) {
+    }
+
     static final Duration LEASE = Duration.ofSeconds(3);
+    static final Duration RENEWAL_INTERVAL = Duration.ofMillis(500);
     /** A loser that looked sooner would find the claim provisional, and compete for Redis with the winners. */
     private static final Duration WINNERS_USUAL_TIME = Duration.ofMillis(200);
 
     private final TimeSource time;
     private final ReactiveRedisLocks locks;
-    private final List<String> keys;
+    private final Keys keys;
+    private final UUID id;
     private final String claimant;
     private final Context context;
-    private final UUID id;
     private final AtomicInteger attempts = new AtomicInteger();
     @GuardedBy("this")
     private Mono<?> lastOperation = Mono.empty();
     private volatile String value = "";
-    /** How many of the keys, from the first, may have {@link #value}. */
-    private volatile int taken;
+    /** The keys that may have {@link #value}. */
+    private volatile List<String> taken = List.of();
+    /** Whether this instance has made the claim final, and so must never release it. */
     private volatile boolean kept;
-    private volatile @Nullable String winner;
+    private volatile @Nullable String otherClaimant;
 
-    /** @param claimant is stored in the keys, for the other instances to read */
-    Claim(TimeSource time, ReactiveRedisLocks locks, List<String> keys, UUID id, String claimant, Context context) {
+    /** @param claimant names the application and the job, and is stored in the keys for other instances to read */
+    Claim(TimeSource time, ReactiveRedisLocks locks, Keys keys, UUID id, String claimant, Context context) {
         this.time = time;
-        this.id = id;
         this.locks = locks;
         this.keys = keys;
+        this.id = id;
         this.claimant = claimant;
         this.context = context;
     }
 
-    /** The claimant of a claim that was found final, if it has left its name. */
-    @Nullable String winner() {
-        return winner;
+    /** Who has made the claim final, if that was a job or an application with another name. */
+    @Nullable String otherClaimant() {
+        return otherClaimant;
     }
 
     Mono<Status> take() {
-        return inTurn(() -> takeAll().flatMap(won -> won ? Mono.just(Status.OURS)
+        return inTurn(() -> takeBoth().flatMap(won -> won ? Mono.just(Status.OURS)
                 : time.delayThenLeaveTimerThread(WINNERS_USUAL_TIME).then(read())));
     }
 
     /** Gives up this instance's own claim first. */
     Mono<Status> look() {
-        return inTurn(() -> releaseAll().then(read()));
+        return inTurn(() -> releaseTaken().then(read()));
     }
 
     /** Emits false if another instance has taken the claim over. */
     Mono<Boolean> renew() {
-        return inTurn(() -> kept || taken == 0 ? Mono.just(true) : hold(LEASE));
+        return inTurn(() -> kept || taken.isEmpty() ? Mono.just(true) : hold(LEASE));
     }
 
     /**
@@ -93,48 +103,60 @@ final class Claim {
 
     /** Ignores a failure, after which a provisional claim expires. */
     Mono<Void> release() {
-        return inTurn(this::releaseAll).onErrorComplete();
+        return inTurn(this::releaseTaken).onErrorComplete();
     }
 
     /** A claim that has expired is taken again, if it is still free. */
     private Mono<Boolean> hold(Duration life) {
-        Mono<Boolean> extended = Flux.fromIterable(keys).concatMap(key -> locks.extend(key, value, life))
-                .all(Boolean::booleanValue);
-        return (taken == keys.size() ? extended : Mono.just(false))
-                .flatMap(held -> held ? Mono.just(true) : takeAll().flatMap(won -> won ? extended : Mono.just(false)));
+        Mono<Boolean> extended = Mono.defer(() ->
+                allSucceed(Flux.fromIterable(taken).map(key -> locks.extend(key, value, life))));
+        return (taken.contains(keys.ofClaimant) ? extended : Mono.just(false)).flatMap(held -> held ? Mono.just(true)
+                : takeBoth().flatMap(won -> won ? extended : Mono.just(false)));
     }
 
-    private Mono<Boolean> takeAll() {
-        return releaseAll().then(Mono.defer(() -> {
+    /** The keys are taken in turn, or two instances could get one each. A loser also saves a command that way. */
+    private Mono<Boolean> takeBoth() {
+        return kept ? Mono.just(false) : releaseTaken().then(Mono.defer(() -> {
             value = id + "-" + attempts.incrementAndGet() + " " + claimant;
-            return takeFrom(0);
-        }));
+            Supplier<Duration> untilRenewal = time.startCountdown(RENEWAL_INTERVAL);
+            return takeOne(keys.ofCron, List.of(keys.ofCron))
+                    .flatMap(won -> won ? takeSecond(untilRenewal.get().isNegative()) : Mono.just(false));
+        })).flatMap(won -> won ? Mono.just(true) : releaseTaken().thenReturn(false));
     }
 
-    private Mono<Boolean> takeFrom(int index) {
-        if (kept || index == keys.size()) {
-            return Mono.just(!kept);
-        }
-        taken = index + 1;
-        return locks.take(keys.get(index), value, LEASE).flatMap(won -> {
-            if (won) {
-                return takeFrom(index + 1);
-            }
-            taken = index;
-            return releaseAll().thenReturn(false);
-        });
+    private Mono<Boolean> takeSecond(boolean renewFirst) {
+        Mono<Boolean> second = takeOne(keys.ofClaimant, List.of(keys.ofCron, keys.ofClaimant));
+        return renewFirst ? allSucceed(Flux.just(locks.extend(keys.ofCron, value, LEASE), second)) : second;
     }
 
-    private Mono<Void> releaseAll() {
-        return kept ? Mono.empty() : Flux.fromIterable(keys.subList(0, taken))
-                .concatMap(key -> locks.release(key, value)).then().doOnSuccess(done -> taken = 0);
+    private Mono<Boolean> takeOne(String key, List<String> takenAfterwards) {
+        List<String> before = taken;
+        taken = takenAfterwards;
+        return locks.take(key, value, LEASE).doOnNext(won -> taken = won ? takenAfterwards : before);
     }
 
+    private Mono<Void> releaseTaken() {
+        return kept ? Mono.empty() : allSucceed(Flux.fromIterable(taken).map(key -> locks.release(key, value)))
+                .doOnNext(answered -> taken = List.of()).then();
+    }
+
+    /** Sends the commands at the same time, and waits for all replies, even after a failure. */
+    private static Mono<Boolean> allSucceed(Flux<Mono<Boolean>> commands) {
+        return commands.flatMap(Mono::materialize).collectList()
+                .flatMap(replies -> Flux.fromIterable(replies).<Boolean>dematerialize()
+                        .reduce(true, Boolean::logicalAnd));
+    }
+
+    /** Usually the winner has this claimant's name, and one command tells all. */
     private Mono<Status> read() {
-        return Flux.fromIterable(keys).concatMap(locks::inspect).filter(LockInfo::isHeld).next()
-                .flatMap(held -> isFinal(held) ? readWinner(held.key()).thenReturn(Status.FINAL)
-                        : Mono.just(Status.PROVISIONAL))
-                .defaultIfEmpty(Status.FREE);
+        Mono<Status> byCron = statusOf(keys.ofCron)
+                .delayUntil(status -> status == Status.FINAL ? readOtherClaimant() : Mono.empty());
+        return statusOf(keys.ofClaimant).flatMap(status -> status == Status.FREE ? byCron : Mono.just(status));
+    }
+
+    private Mono<Status> statusOf(String key) {
+        return Mono.defer(() -> locks.inspect(key))
+                .map(found -> !found.isHeld() ? Status.FREE : isFinal(found) ? Status.FINAL : Status.PROVISIONAL);
     }
 
     private static boolean isFinal(LockInfo key) {
@@ -142,9 +164,11 @@ final class Claim {
                 .anyMatch(holder -> holder.remaining().map(left -> left.compareTo(LEASE) > 0).orElse(true));
     }
 
-    private Mono<String> readWinner(String key) {
-        return locks.query(key).filter(text -> text.contains(" "))
-                .doOnNext(text -> winner = text.substring(text.indexOf(' ') + 1)).onErrorComplete();
+    /** The value of a claim in format 4 has no name. */
+    private Mono<String> readOtherClaimant() {
+        return locks.query(keys.ofCron).filter(text -> text.contains(" "))
+                .map(text -> text.substring(text.indexOf(' ') + 1)).filter(name -> !name.equals(claimant))
+                .doOnNext(name -> otherClaimant = name).onErrorComplete();
     }
 
     /** The last operator restores the thread-locals of each subscriber. */

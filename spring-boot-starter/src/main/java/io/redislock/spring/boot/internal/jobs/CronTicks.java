@@ -1,13 +1,11 @@
 package io.redislock.spring.boot.internal.jobs;
 
+import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockOptions;
-import io.redislock.internal.protocol.KeyChange;
-import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.composed.WaitBudget;
 import io.redislock.reactor.internal.holding.DrainHold;
 import io.redislock.reactor.internal.time.Durations;
-import io.redislock.reactor.internal.time.PerSubjectThrottle;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.spring.boot.internal.Findings;
@@ -29,16 +27,16 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
-import static io.redislock.spring.boot.internal.Findings.LOG;
-
 /**
- * Lets one instance run each tick of a cron job, and reports the outcome. The instances compete for a {@link Claim},
- * and the winner then takes the job's lock. A minimum hold on that lock could not do this, because it knows only how
- * long ago a run began, and not what it was for.
+ * Lets one instance run each tick of a cron job. The instances compete for a {@link Claim}, and the winner then takes
+ * the job's lock. A minimum hold on that lock could not do this, because it knows only how long ago a run began, and
+ * not which tick it was for.
  *
- * <p>The clock names the tick, so a late trigger finds the claim, and nothing has to be remembered. One key of the
- * claim is also named after the cron's text, and one after the application and the method, so a deployment may change
- * either. These names are stored data.
+ * <p>Spring does not say which tick a trigger is for, so that is computed from the cron and the scheduler's clock. If
+ * the scheduler really uses another zone, many triggers can name the same old tick, which is then <i>stuck</i>.
+ *
+ * <p>Both keys of the claim contain the tick. One also has a hash of the cron's text, and the other the names of the
+ * application and the method, so a deployment may change either. The keys' names are stored data.
  */
 public final class CronTicks {
 
@@ -46,9 +44,14 @@ public final class CronTicks {
     public record Terms(ReactiveRedisLocks locks, List<String> keys, LockOptions options) {
     }
 
-    /** A timer can fire before its tick if the clock has been set back, by this much or a tenth of the period. */
+    /**
+     * A timer can fire early if the clock has been set back. A trigger therefore counts for the next tick if that is
+     * less than this far away, and less than a tenth of the period.
+     */
     private static final Duration EARLIEST = Duration.ofMinutes(1);
     private static final int EARLY_PART_OF_PERIOD = 10;
+    /** Two are no proof: a late trigger can count for the next tick, whose own trigger then follows. */
+    private static final int TRIGGERS_OF_A_STUCK_TICK = 3;
     private static final TimeSource TIME = TimeSource.SYSTEM;
 
     private final Method method;
@@ -56,9 +59,12 @@ public final class CronTicks {
     private final boolean skipIfBusy;
     private final JobSchedule schedule;
     private final JobEnvironment environment;
-    private final PerSubjectThrottle missedWarnings = new PerSubjectThrottle(TIME, Duration.ofMinutes(1), 1);
-    private final AtomicBoolean warnedOfRival = new AtomicBoolean();
+    private final TickReporter reporter;
 
+    @GuardedBy("this")
+    private Claim.@Nullable Keys lastTick;
+    @GuardedBy("this")
+    private long triggersInARow;
     private volatile boolean calledByScheduler;
 
     private CronTicks(Job job, JobSchedule schedule, JobEnvironment environment) {
@@ -67,7 +73,7 @@ public final class CronTicks {
         this.skipIfBusy = job.locked().skipIfBusy();
         this.schedule = schedule;
         this.environment = environment;
-        environment.addJob(name);
+        this.reporter = new TickReporter(TIME, name, environment);
     }
 
     /** Reads the schedule anew. Returns {@code null} if the job claims no ticks. */
@@ -84,7 +90,7 @@ public final class CronTicks {
         return keys.stream().sorted().collect(Collectors.joining(",")) + ":tick:" + job + ":";
     }
 
-    /** Call this once the scheduler has the bean. It calls a method that does not suspend at that moment. */
+    /** Call this once the scheduler has the bean. By then it has called the method, unless that suspends. */
     public void requireCallByScheduler(Findings findings) {
         if (!calledByScheduler && !KotlinDetector.isSuspendingFunction(method)) {
             findings.report(Mistake.REPEATED_JOB, "a further proxy around the bean defers the scheduler's call, so the "
@@ -104,50 +110,30 @@ public final class CronTicks {
         Instant due = tickAt(schedule, now);
         DrainHold drain = new DrainHold();
         String claimant = environment.applicationName() + "/" + name;
-        // Like an owner value, the ID needs a secure generator. That may block, so this runs on the scheduler's thread.
-        Claim claim = new Claim(TIME, terms.locks,
-                List.of(claimPrefix(terms.keys, schedule) + due, claimPrefix(terms.keys, claimant) + due),
-                UUID.randomUUID(), claimant, Context.of(context).put(DrainHold.class, drain));
+        Claim.Keys keys = new Claim.Keys(claimPrefix(terms.keys, schedule) + due,
+                claimPrefix(terms.keys, claimant) + due);
+        // The ID needs a secure generator, like an owner value. That may block, which the scheduler's thread allows.
+        Claim claim = new Claim(TIME, terms.locks, keys, UUID.randomUUID(), claimant,
+                Context.of(context).put(DrainHold.class, drain));
         TickTimes times = new TickTimes(TIME, WaitBudget.totalWait(terms.options),
                 Duration.between(now, Objects.requireNonNullElse(schedule.tickAfter(due), due)),
                 () -> environment.isClosed() || drain.hasDrainBegun());
-        Tick tick = new Tick(TIME, claim, times, drain, skipIfBusy);
+        Tick tick = new Tick(TIME, claim, times, drain, skipIfBusy, reporter::reportStart);
+        boolean stuck = schedule.hasOneCron() && countTriggersInARow(keys) >= TRIGGERS_OF_A_STUCK_TICK;
         AtomicBoolean reported = new AtomicBoolean();
         Runnable report = () -> {
             if (!reported.getAndSet(true)) {
-                report(tick, due, claim.winner(), context);
+                reporter.reportEnd(tick, due, stuck, claim.otherClaimant(), context);
             }
         };
         return tick.run(job.apply(tick).contextWrite(caller -> CallContext.withoutEnclosingWork(caller, true)))
                 .doOnTerminate(report).doOnCancel(report);
     }
 
-    private void report(Tick tick, Instant due, @Nullable String winner, ContextView context) {
-        TickOutcome outcome = tick.outcome();
-        if (outcome == TickOutcome.MISSED) {
-            reportMiss(due, tick.obstacle(), context);
-        }
-        String application = environment.applicationName() + "/";
-        if (winner != null && !winner.equals(application + name) && !warnedOfRival.getAndSet(true)) {
-            LOG.warn("The job {} has left its tick {} to {}, which has the same key. That is expected while a "
-                    + "deployment renames the job or its application, or if both are meant to share it. Otherwise the "
-                    + "two take each other's ticks: give each service its own redislock.key-prefix. {}",
-                    application + name, due, WireText.line(winner), KeyChange.WARNING);
-        }
-        // A job that was renamed counts the tick under the name of its run, or it would seem to have had no success.
-        boolean renamed = winner != null && application.length() > 1 && winner.startsWith(application);
-        environment.count(renamed && winner != null ? winner.substring(application.length()) : name, outcome);
-    }
-
-    private void reportMiss(Instant due, @Nullable Throwable obstacle, ContextView context) {
-        if (obstacle != null) {
-            SkipIfBusyErrorFilter.countRunAsFailed(obstacle, context);
-        }
-        if (missedWarnings.tryAcquire("")) {
-            LOG.warn("This instance has missed the tick {} of the job {}: {}. A tick waits until the next at most, "
-                    + "and is never run later. Further misses are logged once a minute", due, name, obstacle == null
-                            ? "no instance has begun it in time, or advice has declined it" : obstacle.getMessage());
-        }
+    private synchronized long countTriggersInARow(Claim.Keys tick) {
+        triggersInARow = tick.equals(lastTick) ? triggersInARow + 1 : 1;
+        lastTick = tick;
+        return triggersInARow;
     }
 
     /** Returns the tick that a trigger at this time is for. */

@@ -50,7 +50,7 @@ public final class JobEnvironment implements ApplicationListener<ContextRefreshe
         application.addApplicationListener(this);
     }
 
-    /** Spring starts scheduling on the same event, in the last place. */
+    /** This listener must run before Spring's own, which starts scheduling and has the lowest precedence. */
     @Override
     public int getOrder() {
         return LOWEST_PRECEDENCE - 1;
@@ -120,6 +120,13 @@ public final class JobEnvironment implements ApplicationListener<ContextRefreshe
         TickCounters present = counters;
         if (present != null) {
             present.startAtZero(job);
+        }
+    }
+
+    void countStart(String job) {
+        TickCounters present = counters;
+        if (present != null) {
+            present.countStart(job);
         }
     }
 

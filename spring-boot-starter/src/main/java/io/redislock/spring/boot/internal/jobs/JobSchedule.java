@@ -104,6 +104,10 @@ public final class JobSchedule {
         return !crons.isEmpty() && !drifts && !unreadable;
     }
 
+    boolean hasOneCron() {
+        return crons.size() == 1;
+    }
+
     boolean hasCronAndOtherTrigger() {
         return drifts && hasCron();
     }

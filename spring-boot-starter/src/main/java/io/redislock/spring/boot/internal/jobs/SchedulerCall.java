@@ -13,8 +13,8 @@ import reactor.util.context.ContextView;
  * A call of a locked method by Spring's scheduler, which subscribes to its result for each trigger.
  *
  * <p>A trigger's {@link Tick} encloses all advice, and reaches the lock in the Reactor context. Advice may drop that
- * context. The work would then run without making its claim final, and each instance would repeat it, so the invocation
- * knows the latest tick as well.
+ * context. The work would then run without making its claim final, and each instance would repeat it. As a fallback,
+ * the lock therefore finds the latest tick through an attribute of the invocation.
  */
 public final class SchedulerCall {
 
@@ -56,7 +56,8 @@ public final class SchedulerCall {
         Flux<Object> job = Flux.from(adapter.toPublisher(result));
         Flux<Object> triggered = new CancelAfterDrain(ticks == null ? job : forEachTick(job, ticks, terms),
                 environment);
-        return adapter.fromPublisher(adapter.isMultiValue() ? triggered : triggered.singleOrEmpty());
+        // A tick may run the advice several times, and each run can emit a value, such as a fallback.
+        return adapter.fromPublisher(adapter.isMultiValue() ? triggered : triggered.takeLast(1).singleOrEmpty());
     }
 
     private Flux<Object> forEachTick(Flux<Object> job, CronTicks ticks, Mono<CronTicks.Terms> terms) {

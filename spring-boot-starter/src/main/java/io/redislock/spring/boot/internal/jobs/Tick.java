@@ -39,15 +39,16 @@ import static io.redislock.RedisLockException.unavailable;
  *                                                                          '-- advice declines --> DECLINED
  * }</pre>
  *
- * <p>Only a winner runs the job's advice. It <i>yields</i>, which cancels that advice and frees the claim, when it
- * loses the claim or Redis, and when its instance begins to stop. A stopping instance gives the others a head start,
- * and then competes again, because it may be the only one. So a drain waits for a tick that is contending or claimed.
+ * <p>Only a winner runs the job's advice. Until its work begins, it <i>yields</i> if it loses the claim or Redis, or if
+ * its instance begins to stop. That cancels the advice, and frees the claim.
+ *
+ * <p>A stopping instance gives the others a head start, and then competes again, because it may be the only one. A
+ * drain therefore waits for a tick that is contending or claimed.
  */
 public final class Tick {
 
     private enum State { CONTENDING, WATCHING, CLAIMED, DECLINED, BEGUN }
 
-    private static final Duration RENEWAL_INTERVAL = Duration.ofMillis(500);
     /** The pauses between steps double, and have jitter, which settles a split vote on Redlock. */
     private static final long FIRST_PAUSE_MILLIS = 16;
     private static final long LONGEST_PAUSE_MILLIS = 256;
@@ -57,11 +58,15 @@ public final class Tick {
     private final TickTimes times;
     private final DrainHold drain;
     private final boolean skipIfBusy;
+    private final Runnable onStart;
     @GuardedBy("this")
     private State state = State.CONTENDING;
     @GuardedBy("this")
     private long pauseMillis = FIRST_PAUSE_MILLIS;
-    /** Is new for each run of the advice, and so tells those runs apart. */
+    /** A winner that has died may have left the job's lock behind, so a busy key is then no reason to skip quietly. */
+    @GuardedBy("this")
+    private boolean sawClaimVanish;
+    /** Cancels the advice. Each run of the advice has a new one, which also identifies that run. */
     private volatile Sinks.Empty<Void> yielded = Sinks.empty();
     private volatile @Nullable Object adviceThatBegan;
     /** Why the work has not begun. It is recorded at the lock, because advice may hide or wrap an error. */
@@ -70,13 +75,17 @@ public final class Tick {
     private volatile @Nullable TickOutcome result;
     private volatile @Nullable TickOutcome outcome;
 
-    /** @param drain must be in the context of the claim's calls */
-    Tick(TimeSource time, Claim claim, TickTimes times, DrainHold drain, boolean skipIfBusy) {
+    /**
+     * @param drain must be in the context of the claim's calls
+     * @param onStart runs once, just before the work begins
+     */
+    Tick(TimeSource time, Claim claim, TickTimes times, DrainHold drain, boolean skipIfBusy, Runnable onStart) {
         this.time = time;
         this.claim = claim;
         this.times = times;
         this.drain = drain;
         this.skipIfBusy = skipIfBusy;
+        this.onStart = onStart;
     }
 
     /** @param job the method with all its advice, in which the lock must call {@link #throughLock} */
@@ -91,8 +100,8 @@ public final class Tick {
     }
 
     /**
-     * Call this when {@link #run} has ended. Only a cancel leaves the outcome open until then. A tick for which the
-     * drain has not waited is left to the others.
+     * Call this when {@link #run} has ended. After a cancel, the outcome follows from the state. A tick that came too
+     * late for the drain is no miss, because it is left to the other instances.
      */
     synchronized TickOutcome outcome() {
         return outcome != null ? outcome : switch (state) {
@@ -120,6 +129,7 @@ public final class Tick {
 
     private synchronized State decide(Status status) {
         boolean othersAreOnIt = status == Status.PROVISIONAL || state != State.CONTENDING || drain.cameTooLate();
+        sawClaimVanish |= state == State.WATCHING && status == Status.FREE;
         if (state == State.BEGUN) {
             outcome = result; // advice has detached the work from its own result
         } else if (status == Status.OURS) {
@@ -143,7 +153,7 @@ public final class Tick {
     }
 
     private Flux<Object> asWinner(Flux<Object> job) {
-        Mono<Boolean> renewal = time.delayThenLeaveTimerThread(RENEWAL_INTERVAL)
+        Mono<Boolean> renewal = time.delayThenLeaveTimerThread(Claim.RENEWAL_INTERVAL)
                 .flatMap(due -> mustYield() ? Mono.just(false) : claim.renew().onErrorReturn(true));
         return Flux.using(() -> renewal.repeat(() -> isIn(State.CLAIMED)).all(Boolean::booleanValue)
                                 .filter(held -> !held).subscribe(lost -> yieldClaim()),
@@ -158,11 +168,11 @@ public final class Tick {
         if (state == State.BEGUN) {
             outcome = result;
         } else if (state == State.CLAIMED && failure != null && busy().test(failure)) {
-            // The other instances would find the key busy too.
+            // The claim is made final without a run, because the other instances would find the key busy too.
             state = State.CONTENDING;
+            TickOutcome notRun = skipIfBusy && !sawClaimVanish ? TickOutcome.SKIPPED : TickOutcome.MISSED;
             return claim.makeFinal(times.lifeOfFinalClaim(), () -> true).filter(Boolean::booleanValue)
-                    .doOnNext(kept -> outcome = skipIfBusy ? TickOutcome.SKIPPED : TickOutcome.MISSED)
-                    .onErrorComplete().then();
+                    .doOnNext(kept -> outcome = notRun).onErrorComplete().then();
         } else if (state == State.CLAIMED) {
             state = isAboutTheLock(failure) ? State.CONTENDING : State.DECLINED;
         }
@@ -202,9 +212,9 @@ public final class Tick {
     }
 
     /**
-     * The work begins at a reply from Redis, instead of inside {@code withLock}. It needs what {@code withLock} does
-     * for the part of the work that runs at once: the lock is checked before that part, and stays held until it has
-     * returned. A fatal error, which Reactor throws instead of signalling it, ends the work.
+     * The work begins when Redis has confirmed the final claim, and so outside {@code withLock}'s own subscription.
+     * This method repeats that subscription's safeguards. It checks the lock first, keeps it until the work's
+     * synchronous part has returned, and signals a fatal error, which Reactor would only throw.
      */
     private static Flux<Object> runPostponed(Function<RedisLock, ? extends Publisher<?>> work, RedisLock lock) {
         return new Flux<>() {
@@ -230,6 +240,11 @@ public final class Tick {
     private Mono<Boolean> begin(RedisLock lock, Object advice) {
         return (mustYield() ? Mono.just(false)
                 : claim.makeFinal(times.lifeOfFinalClaim(), () -> tryBegin(lock, advice)))
+                .doOnNext(first -> {
+                    if (first) {
+                        onStart.run();
+                    }
+                })
                 .doOnError(failure -> obstacle = failure).onErrorReturn(false).map(ours -> advice == adviceThatBegan)
                 .doOnNext(begun -> {
                     if (begun) {
@@ -240,7 +255,10 @@ public final class Tick {
                 }).filter(Boolean::booleanValue);
     }
 
-    /** The process may have paused since it got the lock. Advice that seemed to decline may only have detached. */
+    /**
+     * The lock and the time are checked again, because the process may have paused. A declined tick can still begin,
+     * because advice that returns early may have started the call in the background.
+     */
     private synchronized boolean tryBegin(RedisLock lock, Object advice) {
         if ((state == State.CLAIMED || state == State.DECLINED) && outcome == null && lock.isAcquired()
                 && !times.isNextTickDue()) {

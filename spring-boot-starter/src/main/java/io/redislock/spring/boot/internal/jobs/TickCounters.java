@@ -6,7 +6,12 @@ import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 import org.springframework.beans.factory.BeanFactory;
 
-/** The meter {@code redislock.ticks}. Load this class only if Micrometer is present. */
+/**
+ * The meters of cron jobs. Load this class only if Micrometer is present.
+ *
+ * <p>The start of a run has a meter of its own, because no scrape sees the outcome of a run that ends with its process.
+ * The job's name is in the tag {@code task}, since Prometheus has a label {@code job} of its own.
+ */
 record TickCounters(MeterRegistry registry) {
 
     static @Nullable TickCounters find(BeanFactory beans) {
@@ -16,16 +21,26 @@ record TickCounters(MeterRegistry registry) {
 
     /** A counter that first appeared with a tick would show no increase for it. */
     void startAtZero(String job) {
+        starts(job);
         for (TickOutcome outcome : TickOutcome.values()) {
             counter(job, outcome);
         }
+    }
+
+    void countStart(String job) {
+        starts(job).increment();
     }
 
     void count(String job, TickOutcome outcome) {
         counter(job, outcome).increment();
     }
 
-    /** Prometheus has a label {@code job} of its own. */
+    private Counter starts(String job) {
+        return Counter.builder("redislock.ticks.started")
+                .description("Ticks of a cron job whose work has begun on this instance")
+                .tag("task", job).register(registry);
+    }
+
     private Counter counter(String job, TickOutcome outcome) {
         return Counter.builder("redislock.ticks").description("Ticks of a cron job, by their outcome on this instance")
                 .tag("task", job).tag("outcome", outcome.name().toLowerCase(Locale.ROOT)).register(registry);

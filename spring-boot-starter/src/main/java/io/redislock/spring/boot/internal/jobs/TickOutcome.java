@@ -6,6 +6,7 @@ enum TickOutcome {
     FAILED,
     /** The work has begun, and was then cancelled, as by a shutdown or the loss of its lock. */
     CUT_OFF,
+    /** This instance saw no run begin in time. Another may still have run the tick. */
     MISSED,
     /** The job has {@code skipIfBusy}, and its key was busy. */
     SKIPPED,

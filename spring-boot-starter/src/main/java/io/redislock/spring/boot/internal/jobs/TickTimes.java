@@ -39,7 +39,7 @@ final class TickTimes {
         return stopping.getAsBoolean();
     }
 
-    /** Returns true once, when it finds that the instance is stopping, and begins the others' head start. */
+    /** The first call that finds the instance stopping begins the others' head start. Only that call returns true. */
     boolean noticeStop() {
         if (endOfHeadStart != null || !isStopping()) {
             return false;

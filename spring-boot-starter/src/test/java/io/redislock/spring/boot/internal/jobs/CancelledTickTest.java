@@ -5,7 +5,6 @@ import io.redislock.reactor.internal.holding.DrainHold;
 import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
-import java.util.List;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -38,9 +37,10 @@ class CancelledTickTest {
         }));
         DrainHold drain = new DrainHold();
         TimeSource time = TimeSource.SYSTEM;
-        Claim claim = new Claim(time, locks, List.of("claim"), UUID.randomUUID(), "shop",
+        Claim claim = new Claim(time, locks, new Claim.Keys("cron", "job"), UUID.randomUUID(), "shop",
                 Context.of(DrainHold.class, drain));
-        Tick tick = new Tick(time, claim, new TickTimes(time, MINUTE, MINUTE, drain::hasDrainBegun), drain, false);
+        Tick tick = new Tick(time, claim, new TickTimes(time, MINUTE, MINUTE, drain::hasDrainBegun), drain, false,
+                () -> { });
         AtomicReference<TickOutcome> reported = new AtomicReference<>();
 
         tick.run(Flux.never()).doOnCancel(() -> reported.set(tick.outcome())).subscribe().dispose();
