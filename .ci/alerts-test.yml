@@ -158,7 +158,7 @@ tests:
               runbook_url: runbook.md#judge-the-holder
       - {alertname: LockStuck, eval_time: 8m}
 
-  - name: a missed or cut-off tick fires for ten minutes, also before the instance's first scrape
+  - name: a miss, or a cut-off after a loss, fires for ten minutes, also before the instance's first scrape
     interval: 1m
     input_series:
       - series: redislock_ticks_total{job="shop", instance="a", task="Jobs.bill", outcome="missed"}
@@ -172,11 +172,11 @@ tests:
         exp_alerts:
           - exp_labels: {job: shop, task: Jobs.bill, outcome: missed, severity: warning}
             exp_annotations:
-              summary: A tick of the job Jobs.bill was missed or cut off (missed)
+              summary: An instance has missed a tick of the job Jobs.bill, but another may have run it
               runbook_url: runbook.md#check-a-cron-tick
           - exp_labels: {job: shop, task: Jobs.bill, outcome: cut_off, severity: warning}
             exp_annotations:
-              summary: A tick of the job Jobs.bill was missed or cut off (cut_off)
+              summary: A run of the job Jobs.bill was cut off
               runbook_url: runbook.md#check-a-cron-tick
       - {alertname: JobTickLost, eval_time: 31m}
 
@@ -212,9 +212,76 @@ tests:
     alert_rule_test:
       - *withoutSuccess
 
+  # The web server stops before the run is cut off, so no scrape sees an outcome.
+  - name: a run that a deployment cuts off fires, although there is only one instance
+    interval: 1m
+    input_series:
+      - series: &startedOnA redislock_ticks_started_total{job="shop", instance="a", task="Jobs.bill"}
+        values: 3x99 4x4 stale 0x95
+      - {series: *ranOnA, values: 3x104 stale 0x95}
+      - series: redislock_ticks_total{job="shop", instance="a", task="Jobs.bill", outcome="cut_off"}
+        values: 0x104 stale 0x95
+      - {series: *up, values: 1x104 0 1x95}
+      - {series: *start, values: 0x104 stale 6330x95}
+    alert_rule_test:
+      - {alertname: JobTickLost, eval_time: 107m}
+      - {alertname: JobWithoutSuccess, eval_time: 164m}
+      - *withoutSuccess
+      - {alertname: JobWithoutSuccess, eval_time: 176m}
+
+  - name: a run that only a new instance's first scrape sees fires
+    interval: 1m
+    input_series:
+      - {series: *startedOnA, values: _x100 1 stale}
+      - {series: *ranOnA, values: _x100 0 stale}
+      - {series: *up, values: _x100 1 stale}
+    alert_rule_test:
+      - {<<: *withoutSuccess, eval_time: 165m}
+
+  - name: a success in another namespace silences nothing
+    interval: 1m
+    input_series:
+      - series: redislock_ticks_total{namespace="live", job="shop", instance="a", task="Jobs.bill", outcome="failed"}
+        values: 0x99 1x100
+      - series: redislock_ticks_total{namespace="staging", job="shop", instance="a", task="Jobs.bill", outcome="ran"}
+        values: 0x99 1x100
+    alert_rule_test:
+      - alertname: JobWithoutSuccess
+        eval_time: 166m
+        exp_alerts:
+          - exp_labels: {namespace: live, job: shop, task: Jobs.bill, severity: critical}
+            exp_annotations:
+              summary: The job Jobs.bill was due over an hour ago, and has not succeeded on any instance
+              runbook_url: runbook.md#check-a-cron-tick
+
+  - name: each alert names its namespace, and a restart in another namespace repeats none
+    interval: 1m
+    input_series:
+      - series: redislock_losses_total{namespace="live", job="shop", instance="a", lock="orders", reason="expired"}
+        values: 0x19 1x30
+      - series: redislock_renewals_total{namespace="live", job="shop", instance="a", lock="orders", outcome="suspect"}
+        values: 0x19 1x30
+      - series: redislock_acquire_seconds_count{namespace="live", job="shop", instance="a", lock="orders", outcome="unavailable"}
+        values: 0x19 1x30
+      - series: redislock_refusals_total{namespace="live", job="shop", instance="a", lock="orders"}
+        values: 0x19 1x30
+      - series: redislock_hold_oldest_seconds{namespace="live", job="shop", instance="a", lock="orders"}
+        values: 0x14 0+60x10 0x24
+      - series: redislock_ticks_total{namespace="live", job="shop", instance="a", task="Jobs.bill", outcome="missed"}
+        values: 0x19 1x30
+      - series: process_start_time_seconds{namespace="staging", job="shop", instance="a"}
+        values: 0x39 2390x10
+    promql_expr_test:
+      - expr: count by (namespace) (ALERTS{alertstate="firing"})
+        eval_time: 23m
+        exp_samples:
+          - {labels: '{namespace="live"}', value: 6}
+      - {expr: *firing, eval_time: 44m, exp_samples: []}
+
   - name: a run of an hour is quiet
     interval: 1m
     input_series:
+      - {series: *startedOnA, values: 3x99 4x160}
       - {series: *ranOnA, values: 3x159 4x100}
       - {series: *leftByB, values: 3x99 4x160}
     promql_expr_test:
@@ -223,6 +290,7 @@ tests:
   - name: a deployment that replaces the instances after a run is quiet
     interval: 1m
     input_series:
+      - {series: *startedOnA, values: 3x99 4x1 stale}
       - {series: *ranOnA, values: 3x99 4x1 stale}
       - {series: *leftByB, values: 3x99 4x3 stale}
       - series: &ranOnC redislock_ticks_total{job="shop", instance="c", task="Jobs.bill", outcome="ran"}
@@ -243,6 +311,7 @@ tests:
   - name: a run just after a restart is quiet, although the count is the same
     interval: 1m
     input_series:
+      - {series: *startedOnA, values: 1x260}
       - {series: *ranOnA, values: 1x260}
       - {series: *start, values: 0x99 5970x160}
       - {series: *leftByB, values: 1x99 2x160}

@@ -10,19 +10,22 @@
 #   2. It is positive and new: it was absent ten minutes ago, and not because the scrape failed.
 #   3. It is positive in a process that is younger than that. It may have had the same value before the restart.
 #
+# A service is identified by its targets' labels "namespace" and "job". If another label separates your environments,
+# put its name in place of "namespace".
+#
 # No alert is critical for the lock named "cache". It belongs to single-flight caches, whose callers go on without it.
 groups:
   - name: redislock
     rules:
       - alert: LockLost
         expr: |
-          group by (job, lock, reason) (
+          group by (namespace, job, lock, reason) (
             increase(redislock_losses_total{reason!="closed"}[10m]) > 0
             or (redislock_losses_total{reason!="closed"} > 0
               unless redislock_losses_total{reason!="closed"} offset 10m
-              unless on (job, instance) up offset 10m == 0)
+              unless on (namespace, job, instance) up offset 10m == 0)
             or (redislock_losses_total{reason!="closed"} > 0
-              and on (job, instance) time() - process_start_time_seconds < 600)
+              and on (namespace, job, instance) time() - process_start_time_seconds < 600)
           )
         labels:
           severity: '{{ if eq $labels.lock "cache" }}warning{{ else }}critical{{ end }}'
@@ -32,13 +35,13 @@ groups:
 
       - alert: LockSuspect
         expr: |
-          group by (job, lock) (
+          group by (namespace, job, lock) (
             increase(redislock_renewals_total{outcome="suspect"}[10m]) > 0
             or (redislock_renewals_total{outcome="suspect"} > 0
               unless redislock_renewals_total{outcome="suspect"} offset 10m
-              unless on (job, instance) up offset 10m == 0)
+              unless on (namespace, job, instance) up offset 10m == 0)
             or (redislock_renewals_total{outcome="suspect"} > 0
-              and on (job, instance) time() - process_start_time_seconds < 600)
+              and on (namespace, job, instance) time() - process_start_time_seconds < 600)
           )
         labels:
           severity: warning
@@ -48,7 +51,7 @@ groups:
 
       - alert: LockStuck
         # Leaders hold their locks indefinitely: give them this name, or exclude theirs.
-        expr: max by (job, instance, lock) (redislock_hold_oldest_seconds{lock!="leader"}) > 300
+        expr: max by (namespace, job, instance, lock) (redislock_hold_oldest_seconds{lock!="leader"}) > 300
         labels:
           severity: warning
         annotations:
@@ -58,14 +61,14 @@ groups:
       - alert: LockUnavailable
         # Calls also fail while an instance shuts down, so it must still report them two minutes later.
         expr: |
-          group by (job, instance, lock) (
+          group by (namespace, job, instance, lock) (
             increase(redislock_acquire_seconds_count{outcome="unavailable"}[10m]) > 0
               and redislock_acquire_seconds_count{outcome="unavailable"} > 0
             or (redislock_acquire_seconds_count{outcome="unavailable"} > 0
               unless redislock_acquire_seconds_count{outcome="unavailable"} offset 10m
-              unless on (job, instance) up offset 10m == 0)
+              unless on (namespace, job, instance) up offset 10m == 0)
             or (redislock_acquire_seconds_count{outcome="unavailable"} > 0
-              and on (job, instance) time() - process_start_time_seconds < 600)
+              and on (namespace, job, instance) time() - process_start_time_seconds < 600)
           )
         for: 2m
         labels:
@@ -76,13 +79,13 @@ groups:
 
       - alert: LockCallsRefused
         expr: |
-          group by (job, lock) (
+          group by (namespace, job, lock) (
             increase(redislock_refusals_total[10m]) > 0
             or (redislock_refusals_total > 0
               unless redislock_refusals_total offset 10m
-              unless on (job, instance) up offset 10m == 0)
+              unless on (namespace, job, instance) up offset 10m == 0)
             or (redislock_refusals_total > 0
-              and on (job, instance) time() - process_start_time_seconds < 600)
+              and on (namespace, job, instance) time() - process_start_time_seconds < 600)
           )
         labels:
           severity: warning
@@ -95,13 +98,25 @@ groups:
       # The outcomes that the ticks of each cron job have had in the last ten minutes, on any instance.
       - record: outcome:redislock_ticks:recent
         expr: |
-          group by (job, task, outcome) (
+          group by (namespace, job, task, outcome) (
             increase(redislock_ticks_total[10m]) > 0
             or (redislock_ticks_total > 0
               unless redislock_ticks_total offset 10m
-              unless on (job, instance) up offset 10m == 0)
+              unless on (namespace, job, instance) up offset 10m == 0)
             or (redislock_ticks_total > 0
-              and on (job, instance) time() - process_start_time_seconds < 600)
+              and on (namespace, job, instance) time() - process_start_time_seconds < 600)
+          )
+
+      # The cron jobs whose work has begun in the last ten minutes. No scrape sees a shutdown cut that work off.
+      - record: task:redislock_ticks_started:recent
+        expr: |
+          group by (namespace, job, task) (
+            increase(redislock_ticks_started_total[10m]) > 0
+            or (redislock_ticks_started_total > 0
+              unless redislock_ticks_started_total offset 10m
+              unless on (namespace, job, instance) up offset 10m == 0)
+            or (redislock_ticks_started_total > 0
+              and on (namespace, job, instance) time() - process_start_time_seconds < 600)
           )
 
       - alert: JobTickLost
@@ -109,14 +124,21 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "A tick of the job {{ $labels.task }} was missed or cut off ({{ $labels.outcome }})"
+          summary: >-
+            {{ if eq $labels.outcome "missed" -}}
+            An instance has missed a tick of the job {{ $labels.task }}, but another may have run it
+            {{- else -}}
+            A run of the job {{ $labels.task }} was cut off
+            {{- end }}
           runbook_url: runbook.md#check-a-cron-tick
 
       - alert: JobWithoutSuccess
-        # A run may take an hour. If you allow it more with autoRenew, add the difference to both durations.
+        # A run may take an hour. If you allow it more with autoRenew, add the difference to all three durations.
         expr: |
-          group by (job, task) (outcome:redislock_ticks:recent offset 65m)
-          unless on (job, task) max_over_time(outcome:redislock_ticks:recent{outcome="ran"}[70m])
+          group by (namespace, job, task) (
+            outcome:redislock_ticks:recent offset 65m or task:redislock_ticks_started:recent offset 65m
+          )
+          unless on (namespace, job, task) max_over_time(outcome:redislock_ticks:recent{outcome="ran"}[70m])
         labels:
           severity: critical
         annotations:
