@@ -5,28 +5,32 @@ import io.lettuce.core.api.sync.RedisCommands;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
 import java.io.IOException;
+import java.time.Duration;
 import java.time.LocalTime;
 import java.time.ZoneOffset;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.UUID;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
-import org.junit.jupiter.api.RepeatedTest;
-import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
+import org.junit.jupiter.params.provider.Arguments;
+import org.junit.jupiter.params.provider.MethodSource;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-/** The first release that claims ticks and the current code run the same cron job. Its tick lies half a day back. */
+/** Each release that claims ticks runs the same cron job as the current code. Its tick lies half a day back. */
 class JobUpgradeTest {
 
     private static final String CRON = "0 0 " + LocalTime.now(ZoneOffset.UTC).minusHours(12).getHour() + " * * *";
+    /** Format 5 reads a claim with more time left as final. */
+    private static final long PROVISIONAL_MILLIS = 3_000;
+    private static final List<PeerProcess> RELEASES = new ArrayList<>();
 
     private static EmbeddedRedis server;
     private static RedisClient client;
     private static RedisCommands<String, String> redis;
-    private static PeerProcess release;
     private static PeerProcess current;
 
     private final String key = UUID.randomUUID().toString();
@@ -36,7 +40,11 @@ class JobUpgradeTest {
         server = EmbeddedRedis.start();
         client = RedisClient.create(server.uri());
         redis = client.connect().sync();
-        release = started(Version.releases().stream().filter(Version::claimsTicks).findFirst().orElseThrow());
+        for (Version release : Version.releases()) {
+            if (release.claimsTicks()) {
+                RELEASES.add(started(release));
+            }
+        }
         current = started(Version.current());
     }
 
@@ -48,52 +56,94 @@ class JobUpgradeTest {
 
     @AfterAll
     static void stop() {
-        release.stop();
+        RELEASES.forEach(PeerProcess::stop);
         current.stop();
         client.close();
         server.close();
     }
 
-    @Test
-    void claimKeepsItsName() {
+    static Stream<PeerProcess> releases() {
+        return RELEASES.stream();
+    }
+
+    static Stream<Arguments> pairs() {
+        return releases().flatMap(JobUpgradeTest::inBothOrders);
+    }
+
+    static Stream<Arguments> pairsThatTakeTicksOver() {
+        return releases().filter(release -> release.version().takesTicksOver()).flatMap(JobUpgradeTest::inBothOrders);
+    }
+
+    private static Stream<Arguments> inBothOrders(PeerProcess release) {
+        return Stream.of(Arguments.of(release, current), Arguments.of(current, release));
+    }
+
+    @ParameterizedTest
+    @MethodSource("releases")
+    void claimKeepsItsNames(PeerProcess release) {
         release.call(key);
         List<String> ofRelease = claims();
-        assertThat(ofRelease).hasSize(1);
-        redis.del(ofRelease.get(0));
+        assertThat(ofRelease).hasSize(release.version().takesTicksOver() ? 2 : 1);
+        ofRelease.forEach(redis::del);
 
         assertThat(current.call(key)).isEqualTo("1");
 
-        assertThat(claims()).containsAll(ofRelease);
+        assertThat(claims()).hasSize(2).containsAll(ofRelease);
     }
 
     @ParameterizedTest
-    @ValueSource(booleans = {false, true})
-    void lateTriggerSkipsATickThatTheOtherVersionHasRun(boolean releaseIsFirst) {
-        assertThat((releaseIsFirst ? release : current).call(key)).isEqualTo("1");
-        assertThat((releaseIsFirst ? current : release).call(key)).isEqualTo("0");
+    @MethodSource("pairs")
+    void lateTriggerSkipsATickThatTheOtherVersionHasRun(PeerProcess first, PeerProcess late) {
+        assertThat(first.call(key)).isEqualTo("1");
+        assertThat(late.call(key)).isEqualTo("0");
     }
 
     @ParameterizedTest
-    @ValueSource(booleans = {false, true})
-    void winnerThatWaitsForItsKeyKeepsTheTick(boolean releaseWins) {
-        PeerProcess winner = releaseWins ? release : current;
-        PeerProcess loser = releaseWins ? current : release;
+    @MethodSource("pairs")
+    void winnerThatWaitsForItsKeyKeepsTheTick(PeerProcess winner, PeerProcess loser) {
         redis.set("app:" + key, "a rival");
         winner.send(key);
         Await.until("the tick is claimed", () -> !claims().isEmpty());
 
-        assertThat(loser.call(key)).isEqualTo("0");
+        loser.send(key);
+        if (winner.version().takesTicksOver()) {
+            assertThat(Await.within(Duration.ofMillis(PROVISIONAL_MILLIS + 500), () -> claims().stream()
+                    .map(redis::pttl).anyMatch(left -> left < 0 || left > PROVISIONAL_MILLIS)))
+                    .as("the claim has lapsed or looks final").isFalse();
+        }
         redis.del("app:" + key);
 
-        assertThat(winner.reply()).isEqualTo("1");
+        assertThat(List.of(winner.reply(), loser.reply())).containsExactly("1", "0");
     }
 
-    @RepeatedTest(20)
-    void simultaneousTriggersRunATickOnce() {
-        release.send(key);
-        current.send(key);
+    @ParameterizedTest
+    @MethodSource("pairsThatTakeTicksOver")
+    void loserTakesTheTickOverFromAWinnerThatHasDied(PeerProcess ofWinnersVersion, PeerProcess loser)
+            throws IOException {
+        PeerProcess winner = new PeerProcess(new Version(ofWinnersVersion + "-killed",
+                ofWinnersVersion.version().jars()), JobPeer.class, server.uri(), CRON);
+        try {
+            redis.set("app:" + key, "a rival");
+            winner.send(key);
+            Await.until("the tick is claimed", () -> claims().size() == 2);
+            loser.send(key);
+        } finally {
+            winner.stop();
+        }
+        redis.del("app:" + key);
 
-        assertThat(List.of(release.reply(), current.reply())).containsExactlyInAnyOrder("0", "1");
+        assertThat(loser.reply()).isEqualTo("1");
+    }
+
+    @ParameterizedTest
+    @MethodSource("pairs")
+    void simultaneousTriggersRunATickOnce(PeerProcess first, PeerProcess second) {
+        for (int round = 0; round < 10; round++) {
+            first.send(key + round);
+            second.send(key + round);
+
+            assertThat(List.of(first.reply(), second.reply())).containsExactlyInAnyOrder("0", "1");
+        }
     }
 
     private List<String> claims() {

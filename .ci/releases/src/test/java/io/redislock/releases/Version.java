@@ -41,6 +41,11 @@ record Version(String name, List<Path> jars) {
         return namesHolders() && !name.equals("1aded86");
     }
 
+    /** Whether a claim has two keys, and is provisional until the work begins. This is data format 5. */
+    boolean takesTicksOver() {
+        return claimsTicks() && !name.equals("d682bdb");
+    }
+
     /** The class path of these tests, with this version in place of the current one. */
     String classPath() {
         return Stream.concat(jars.stream(), ownClassPath().filter(entry -> !isPublished(entry)))
