@@ -114,6 +114,9 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
      * response's type alone does not show them, because Spring 6 gives that type to any stream of buffers.
      */
     void onCommit() {
+        if (calledLock.get() && DisconnectRule.isOnNetty(response) && response.getHeaders().getContentLength() > 0) {
+            KeepAlive.resumeReadingAfter(rule.request());
+        }
         writingFile = response.getHeaders().getFirst(HttpHeaders.ACCEPT_RANGES) != null;
         if (!writingFile
                 && DisconnectRule.isOfServerSentEvents(response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE))
