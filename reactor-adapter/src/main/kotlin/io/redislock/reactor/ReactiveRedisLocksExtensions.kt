@@ -40,8 +40,9 @@ public suspend fun <T> ReactiveRedisLocks.withLockAndAwait(
  * Under `Dispatchers.Unconfined`, as in suspending handlers of Spring WebFlux, the block begins on the thread of the
  * signal, mostly Lettuce's event loop, where it must not block.
  *
- * If the block returns a future or a `Deferred`, the release waits for it, even after a cancel. If it returns a
- * publisher or a cold `Flow`, which would run without the lock, this function throws `IllegalStateException`.
+ * If the block returns a future or a `Deferred`, the release waits for it, even after a cancel, and warns after one
+ * expiry. To await it outside the lock, return it inside another object. If the block returns a publisher or a cold
+ * `Flow`, which would run without the lock, this function throws `IllegalStateException`.
  *
  * An exception of the block is thrown as it is, also if the release has a problem. An exception of a child cancels the
  * other children. Cancelling the caller, or a `withTimeout` around this call, ends the wait for the lock, or cancels

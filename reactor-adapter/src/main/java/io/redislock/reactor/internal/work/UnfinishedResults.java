@@ -1,6 +1,8 @@
 package io.redislock.reactor.internal.work;
 
+import io.redislock.LockLoss;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.thread.AsyncLogger;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.concurrent.CompletionStage;
@@ -9,13 +11,16 @@ import java.util.concurrent.Future;
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import reactor.core.Disposable;
+import reactor.core.Disposables;
 import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
 /**
  * Keeps the result of a blocking or suspending function from running without the lock. A publisher has not begun, and
  * only its caller knows how to subscribe to it, so the call fails. A future is already running, so the release waits
- * for it. That wait occupies no thread. It outlasts a cancel, because cancelling a future rarely stops its task.
+ * for it. That wait occupies no thread. It outlasts a cancel, because cancelling a future rarely stops its task. But a
+ * future may also be waiting for the next holder of its key, so a long wait draws a warning.
  */
 public final class UnfinishedResults {
 
@@ -55,10 +60,12 @@ public final class UnfinishedResults {
             return;
         }
         if (result instanceof CompletionStage<?> stage) {
-            Disposable hold = scope.deferRelease();
+            Disposable.Composite hold = Disposables.composite(scope.deferRelease());
             stage.whenComplete((value, failure) -> hold.dispose());
+            warnUnlessEndedInTime(hold, scope, lock, kindOfWork);
         } else if (result instanceof Future<?> future && !future.isDone()) {
-            Disposable hold = scope.deferRelease();
+            Disposable.Composite hold = Disposables.composite(scope.deferRelease());
+            warnUnlessEndedInTime(hold, scope, lock, kindOfWork);
             Flux.range(1, Integer.MAX_VALUE)
                     .map(round -> Duration.ofMillis(Math.min(round, MAX_POLL_MILLIS)))
                     .concatMap(scope.time()::delayThenLeaveTimerThread)
@@ -69,6 +76,21 @@ public final class UnfinishedResults {
             throw new IllegalStateException("The " + kindOfWork + " under the lock " + WireText.shown(lock.key())
                     + " has returned a publisher or a flow, which would run without the lock. " + remedy);
         }
+    }
+
+    /** A lease that is not renewed runs out just before the expiry has passed, and counts too. */
+    private static void warnUnlessEndedInTime(Disposable.Composite hold, WorkScope scope, LockProtectingWork lock,
+            String kindOfWork) {
+        if (hold.isDisposed()) {
+            return;
+        }
+        String key = WireText.shown(lock.key());
+        Mono<LockLoss> ranOut = lock.lost().filter(loss -> loss == LockLoss.EXPIRED);
+        hold.add(Mono.firstWithSignal(ranOut, scope.time().delay(scope.expiryOptionOfLastLock())).subscribe(late ->
+                AsyncLogger.LOCK_LOG.warn("The " + kindOfWork + " under the lock " + key + " has returned a future or "
+                        + "a Deferred that is still open after one expiry. The call waits for it and keeps the lock "
+                        + "meanwhile, even if it is cancelled. If the result needs no lock, return it inside another "
+                        + "object")));
     }
 
     private static boolean isSubtype(@Nullable Class<?> type, String name) {
