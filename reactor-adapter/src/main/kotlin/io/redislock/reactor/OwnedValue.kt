@@ -1,5 +1,6 @@
 package io.redislock.reactor
 
+import io.redislock.LockUnavailableException
 import io.redislock.reactor.internal.kept.Awaiter
 import kotlin.coroutines.Continuation
 import kotlin.coroutines.CoroutineContext
@@ -9,6 +10,7 @@ import kotlin.coroutines.suspendCoroutine
 import kotlinx.coroutines.currentCoroutineContext
 import kotlinx.coroutines.reactor.ReactorContext
 import kotlinx.coroutines.suspendCancellableCoroutine
+import kotlinx.coroutines.yield
 import org.reactivestreams.Subscription
 import reactor.core.CoreSubscriber
 import reactor.core.Disposable
@@ -47,6 +49,7 @@ internal suspend fun <T : Any> Mono<T>.awaitOwned(discard: (T, Context) -> Unit)
         }
     } catch (failure: Throwable) { // such as a LinkageError after the subscription
         ownership.dispose()
+        if (failure is LockUnavailableException) yield() // If it came at once, a loop would keep its thread.
         throw failure
     }
 }

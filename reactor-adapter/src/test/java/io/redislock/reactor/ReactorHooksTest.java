@@ -88,7 +88,8 @@ class ReactorHooksTest {
         ThreadLocal<String> tenant = clearedAfterEachTask();
         tenant.set("caller");
 
-        assertThat(inPlace.acquire(key).toFuture()).isCompletedExceptionally();
+        assertThat(inPlace.acquire(key).toFuture()).failsWithin(Await.PATIENCE).withThrowableThat()
+                .withMessageContaining("closed");
 
         assertThat(tenant.get()).isEqualTo("caller");
     }

@@ -14,6 +14,7 @@ import io.redislock.reactor.internal.queue.CrossProcessQueueManager;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.PerSubjectThrottle;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
@@ -94,10 +95,13 @@ public final class LockTable implements KeyWatcher, LocalWaitersLeaseListener {
         if (waiter.tryAdmit(subscriber, call, waitersFor(waiter.key().onTheWire()), mayRideOut)) {
             StoreFailure unreachable = !mayRideOut ? null
                     : environment.store().unreachable(waiter.key(), waiter.options.commandTimeout());
-            if (unreachable == null) {
-                join(waiter);
-            } else {
+            if (unreachable != null) {
                 waiter.onFailure(unreachable);
+            } else if (waiter.isRejectedByClosing()) {
+                // The entry would reject it too. But closing waits for entries, and retries would keep creating them.
+                waiter.signalUnavailable(Unavailable.closed(waiter.key()));
+            } else {
+                join(waiter);
             }
         }
     }

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.LockListener;
 import io.redislock.reactor.internal.overload.AdmissionControl.CallOrigin;
 import io.redislock.reactor.internal.overload.AdmissionControl.PendingCallCategory;
+import io.redislock.reactor.internal.time.TimeSource;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
@@ -91,7 +92,7 @@ class AdmissionControlTest {
     }
 
     private AdmissionControl admission(@Nullable Integer maxPending) {
-        return new AdmissionControl(null, maxPending, new LockListener() { }, () -> backlog -> {
+        return new AdmissionControl(null, maxPending, new LockListener() { }, TimeSource.SYSTEM, () -> backlog -> {
             readings++;
             return heapFull;
         });

@@ -1,0 +1,59 @@
+package io.redislock.reactor.internal.thread;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+/** The other thread runs nothing until a test lets it. */
+class RefusalsTest {
+
+    private final List<Runnable> postponed = new ArrayList<>();
+    private boolean overloaded;
+    private int delivered;
+    private final Refusals refusals = new Refusals(new InlineOrOffloadExecutor() {
+        @Override
+        public void runAfterCallerHasReturned(Runnable signal) {
+            postponed.add(signal);
+        }
+    }, () -> overloaded);
+
+    @Test
+    void mostOfASurgeGoesToItsCallersDirectly() {
+        refuse(Refusals.MAX_WAITING);
+        assertThat(delivered).isZero();
+
+        refuse(100 * Refusals.SAMPLE_INTERVAL);
+
+        assertThat(postponed).hasSize(Refusals.MAX_WAITING + 100);
+        postponed.forEach(Runnable::run);
+        assertThat(delivered).isEqualTo(Refusals.MAX_WAITING + 100 * Refusals.SAMPLE_INTERVAL);
+    }
+
+    @Test
+    void deliveredRefusalsMakeRoomForOthers() {
+        refuse(Refusals.MAX_WAITING);
+        postponed.forEach(Runnable::run);
+        postponed.clear();
+
+        refuse(Refusals.MAX_WAITING);
+
+        assertThat(postponed).hasSize(Refusals.MAX_WAITING);
+    }
+
+    @Test
+    void overloadedProcessPostponesOnlyASample() {
+        overloaded = true;
+
+        refuse(3 * Refusals.SAMPLE_INTERVAL);
+
+        assertThat(postponed).hasSize(3);
+    }
+
+    private void refuse(int calls) {
+        for (int call = 0; call < calls; call++) {
+            refusals.deliver(() -> delivered++);
+        }
+    }
+}

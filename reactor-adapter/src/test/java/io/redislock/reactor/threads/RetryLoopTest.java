@@ -1,0 +1,176 @@
+package io.redislock.reactor.threads;
+
+import static io.redislock.testsupport.Await.PATIENCE;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisURI;
+import io.redislock.LockUnavailableException;
+import io.redislock.reactor.FencedWrites;
+import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.Deployment;
+import io.redislock.testsupport.Await;
+import io.redislock.testsupport.FaultProxy;
+import io.redislock.testsupport.RedisServer;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicIntegerArray;
+import java.util.stream.IntStream;
+import org.assertj.core.api.SoftAssertions;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.extension.RegisterExtension;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+import reactor.core.Disposable;
+import reactor.core.Disposables;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.core.publisher.Sinks;
+import reactor.core.scheduler.Schedulers;
+
+/** A caller that repeats a refused call at once must not keep its thread, which may be an event loop. */
+class RetryLoopTest {
+
+    private static final int RETRIES = 1000;
+    private static final Duration BRIEF = Duration.ofMillis(100);
+
+    @RegisterExtension
+    final Deployment deployment = new Deployment();
+
+    private final FaultProxy proxy = deployment.closeAfterTest(FaultProxy.to(RedisServer.shared()));
+    private final RedisClient client = deployment.closeAfterTest(RedisClient.create(proxy.uri()));
+    private final String key = UUID.randomUUID().toString();
+
+    @ParameterizedTest
+    @ValueSource(ints = {8, 1000})
+    void closeEndsAndRunningWorkFinishesBesideLoops(int loops) {
+        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(proxy.uri()));
+        Sinks.Empty<Void> lastStep = Sinks.empty();
+        CompletableFuture<Void> begun = new CompletableFuture<>();
+        CompletableFuture<String> running = locks.withLock(key, lock -> lastStep.asMono()
+                .doFirst(() -> begun.complete(null)).then(locks.query(key)).thenReturn("done")).toFuture();
+        assertThat(begun).succeedsWithin(PATIENCE);
+        AtomicIntegerArray refusals = new AtomicIntegerArray(loops);
+        Disposable.Composite pipelines = Disposables.composite();
+        deployment.closeAfterTest((AutoCloseable) pipelines::dispose);
+        CompletableFuture<Void> closed = locks.close().toFuture();
+        // The reply to the query starts each loop on the event loop.
+        IntStream.range(0, loops).forEach(loop -> pipelines.add(locks.query(key)
+                .then(locks.withLock(key + loop, Mono::just).doOnError(refusal -> refusals.incrementAndGet(loop))
+                        .retry())
+                .subscribe()));
+        Await.until("each loop goes round", () -> IntStream.range(0, loops).allMatch(loop -> refusals.get(loop) > 2));
+
+        lastStep.tryEmitEmpty();
+
+        assertThat(running).succeedsWithin(PATIENCE).isEqualTo("done");
+        assertThat(closed).succeedsWithin(PATIENCE);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void everyOperationOfClosedLocksGivesTheThreadBack(boolean immediateScheduler) {
+        ReactiveRedisLocks.Builder builder = ReactiveRedisLocks.builder(client);
+        ReactiveRedisLocks locks =
+                deployment.locks(immediateScheduler ? builder.scheduler(Schedulers.immediate()) : builder);
+
+        locks.close().block(PATIENCE);
+
+        assertThreadIsGivenBack(operationsOf(locks));
+    }
+
+    @Test
+    @Tag("slow")
+    void everyOperationGivesTheThreadBackInAnOutage() {
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client).closeTimeout(BRIEF));
+        RedisLock held = locks.acquireOrFail(key + ":held").block(PATIENCE);
+
+        proxy.refuse(true);
+        proxy.cut();
+        Await.until("the outage is known", () -> isRefusedAsUnreachable(locks.acquire(key + ":probe")));
+
+        assertThreadIsGivenBack(operationsOf(locks));
+        assertThreadIsGivenBack(Map.of("a handle's extend", held.extend(Duration.ofHours(1))));
+    }
+
+    @Test
+    void callBeyondMaxPendingGivesTheThreadBack() {
+        ReactiveRedisLocks locks =
+                deployment.locks(ReactiveRedisLocks.builder(client).maxPending(1).closeTimeout(BRIEF));
+        proxy.delayReplies(PATIENCE);
+        Disposable pending = locks.acquire(key + ":pending").subscribe();
+
+        assertThreadIsGivenBack(Map.of("withLock", locks.withLock(key, Mono::just),
+                "take", locks.take(key, "ours", PATIENCE)));
+
+        pending.dispose();
+    }
+
+    @Test
+    void closedFencedWritesGiveTheThreadBack() {
+        FencedWrites writes = FencedWrites.create(client);
+
+        writes.close().block(PATIENCE);
+
+        assertThreadIsGivenBack(Map.of("set", writes.set(key, "value", 1), "delete", writes.delete(key, 1)));
+    }
+
+    @Test
+    void cancelledCallHearsNoRefusalAfterwards() {
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client));
+        locks.close().block(PATIENCE);
+        AtomicInteger heard = new AtomicInteger();
+
+        for (int call = 0; call < 100; call++) {
+            locks.acquire(key).doOnError(refusal -> heard.incrementAndGet()).onErrorComplete().subscribe().dispose();
+        }
+        locks.acquire(key).onErrorComplete().block(PATIENCE);
+
+        assertThat(heard).as("only a refusal that overtakes its cancel").hasValueLessThan(100);
+    }
+
+    private Map<String, Mono<?>> operationsOf(ReactiveRedisLocks locks) {
+        return Map.ofEntries(Map.entry("acquire", locks.acquire(key)),
+                Map.entry("withLock", locks.withLock(key, Mono::just)),
+                Map.entry("withLockMany", locks.withLockMany(key, Flux::just).then()),
+                Map.entry("withLockCallable", locks.withLockCallable(key, lock -> true)),
+                Map.entry("withLocks", locks.withLocks(List.of(key, key + ":b"), Mono::just)),
+                Map.entry("Reactor's usingWhen",
+                        Mono.usingWhen(locks.acquireOrFail(key), Mono::just, RedisLock::release)),
+                Map.entry("usingWhen", RedisLock.usingWhen(locks.acquireOrFail(key), Mono::just)),
+                Map.entry("singleFlight", locks.singleFlight(key, Mono.empty(), Mono::just)),
+                Map.entry("take", locks.take(key, "ours", PATIENCE)),
+                Map.entry("release", locks.release(key, "ours")),
+                Map.entry("extend", locks.extend(key, "ours", PATIENCE)),
+                Map.entry("query", locks.query(key)),
+                Map.entry("inspect", locks.inspect(key)));
+    }
+
+    private static boolean isRefusedAsUnreachable(Mono<?> call) {
+        return call.thenReturn(false).timeout(BRIEF, Mono.just(false))
+                .onErrorResume(failure -> Mono.just(failure.getMessage().contains("cannot be reached")))
+                .block(PATIENCE);
+    }
+
+    private static void assertThreadIsGivenBack(Map<String, Mono<?>> calls) {
+        Thread caller = Thread.currentThread();
+        SoftAssertions.assertSoftly(softly -> calls.forEach((name, call) -> {
+            AtomicInteger onCaller = new AtomicInteger();
+            CompletableFuture<Throwable> refusal = new CompletableFuture<>();
+            Disposable loop = call.doOnError(failure -> {
+                onCaller.addAndGet(Thread.currentThread() == caller ? 1 : 0);
+                refusal.complete(failure);
+            }).retry(RETRIES).onErrorComplete().subscribe();
+
+            softly.assertThat(onCaller).as(name).hasValueLessThan(RETRIES);
+            assertThat(refusal).as(name).succeedsWithin(PATIENCE).isInstanceOf(LockUnavailableException.class);
+            loop.dispose();
+        }));
+    }
+}
