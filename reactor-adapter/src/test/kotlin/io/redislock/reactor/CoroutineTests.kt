@@ -58,6 +58,9 @@ internal class HoldingDispatcher : CoroutineDispatcher() {
 
     fun awaitOneHeld() = awaitUntil("a coroutine is to be continued") { tasks.isNotEmpty() }
 
+    /** Runs turns until none is held, as `advanceUntilIdle` does on a test dispatcher. */
+    fun runUntilIdle() = generateSequence { tasks.poll() }.forEach { it.run() }
+
     /** Runs one turn after the other until the coroutine has ended. */
     fun runUntilEnded(job: Job) {
         val bound = System.nanoTime() + 2 * Await.PATIENCE.toNanos()

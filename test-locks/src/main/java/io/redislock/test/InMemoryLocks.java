@@ -70,6 +70,11 @@ public final class InMemoryLocks extends ForwardingLocks {
             public boolean pacesChecks() {
                 return false;
             }
+
+            @Override
+            public boolean mayHaveOtherClients() {
+                return false;
+            }
         }, time, defaults, scheduler);
     }
 

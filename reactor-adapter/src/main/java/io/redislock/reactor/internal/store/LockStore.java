@@ -47,6 +47,11 @@ public interface LockStore {
         return true;
     }
 
+    /** Whether clients that do not queue may compete for a key, so that a long streak must pause (rule 9). */
+    default boolean mayHaveOtherClients() {
+        return true;
+    }
+
     /** Whether others can change this key while a lease on it stays valid. */
     default boolean changesWhileHeld(LockKey key) {
         return key.sharing().isShared();

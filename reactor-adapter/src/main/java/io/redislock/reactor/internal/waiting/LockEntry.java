@@ -113,7 +113,7 @@ final class LockEntry extends ShutdownPhaseTracker.PendingOperation {
     void releaseSent(HeldLease lease) {
         on(now -> {
             holders.remove(lease);
-            if (isRoomHere()) {
+            if (isRoomHere() && environment.store().mayHaveOtherClients()) {
                 turn.startFairnessPauseIfDue(environment.queues().isQueueAvailable(key), now);
             }
             tell(AttemptPacer::onKeyMayBeFree);
