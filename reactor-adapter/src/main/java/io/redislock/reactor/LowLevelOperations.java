@@ -32,6 +32,7 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.BiFunction;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
@@ -107,7 +108,8 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
 
         private Mono<Answer<TakeReply>> sent(ContextView context) {
             SingleCommandCall<Answer<TakeReply>> attempt =
-                    new SingleCommandCall<>(defaults, left -> ifOpen(key, store.take(key, value, expiry, left)));
+                    new SingleCommandCall<>(defaults, left -> ifOpen(key, store::unreachableForAcquisition,
+                            store.take(key, value, expiry, left)));
             call = attempt;
             leases.excludeValueFromReplay(key, value);
             CallContext caller = CallContext.of(context);
@@ -250,11 +252,16 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
     }
 
     private <T> Mono<T> ifOpen(LockKey key, Mono<T> command) {
+        return ifOpen(key, store::unreachable, command);
+    }
+
+    private <T> Mono<T> ifOpen(LockKey key, BiFunction<LockKey, Duration, @Nullable StoreFailure> outage,
+            Mono<T> command) {
         return Mono.defer(() -> {
             if (closing.isClosed()) {
                 return Mono.error(Unavailable.closed(key));
             }
-            StoreFailure unreachable = store.unreachable(key, defaults.commandTimeout());
+            StoreFailure unreachable = outage.apply(key, defaults.commandTimeout());
             return unreachable == null ? command : Mono.error(unreachable);
         });
     }

@@ -83,8 +83,8 @@ class UnreachableTest {
         ReactiveRedisLocks locks = FIXTURE.locks(builder -> builder);
         RedisLock held = locks.acquire(key).block(Await.PATIENCE);
         FIXTURE.server().kill();
-        Await.until("it is known", () -> locks.query(key).materialize().timeout(Duration.ofSeconds(1), Mono.empty())
-                .block(Await.PATIENCE) != null);
+        Await.until("it is known to last", () -> locks.acquire(FIXTURE.freshKey()).materialize()
+                .timeout(Duration.ofMillis(200), Mono.empty()).block(Await.PATIENCE) != null);
 
         assertThat(failures(locks)).allSatisfy((name, failure) -> {
             assertThat(failure.outcomeUnknown()).isFalse();

@@ -75,6 +75,13 @@ public final class LettuceLockStore implements LockStore, InFlightLimiterProvide
     }
 
     @Override
+    public @Nullable StoreFailure unreachableForAcquisition(LockKey key, Duration timeout) {
+        PrimaryConnection server = connections.to(key.onTheWire());
+        StoreFailure unreachable = server.unreachable(timeout);
+        return unreachable == null || server.isOutageYoung(timeout) ? null : unreachable;
+    }
+
+    @Override
     public long nanosSinceHoldBack(LockKey key) {
         return connections.to(key.onTheWire()).holdBack().nanosSinceEnd();
     }

@@ -18,7 +18,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>A call is refused in three cases:
  * <ul>
- * <li>Redis is unreachable.
+ * <li>Redis is unreachable. Only a query is refused at the start of an outage, which may turn out to be short.
  * <li>The number of pending calls has reached {@code maxPending}.
  * <li>Many calls are pending, and the heap is nearly full. This case applies only with the default {@code maxPending},
  *     which is so high that memory can run out first.
@@ -118,7 +118,8 @@ public final class AdmissionControl {
      */
     public PendingCallCategory admit(LockKey key, LockOptions options, CallOrigin origin, int waitersForKey,
             PendingCallCategory wanted) {
-        StoreFailure unreachable = store.unreachable(key, options.commandTimeout());
+        StoreFailure unreachable = origin == CallOrigin.QUERY ? store.unreachable(key, options.commandTimeout())
+                : store.unreachableForAcquisition(key, options.commandTimeout());
         if (unreachable != null) {
             throw unreachable;
         }

@@ -82,6 +82,11 @@ public interface LockStore {
         return null;
     }
 
+    /** As {@link #unreachable}, but {@code null} while the outage is so young that an acquisition should wait. */
+    default @Nullable StoreFailure unreachableForAcquisition(LockKey key, Duration timeout) {
+        return unreachable(key, timeout);
+    }
+
     /**
      * How long ago this key's server last stopped holding back acquisitions: negative while it still does, and
      * {@link Long#MAX_VALUE} if it never has.

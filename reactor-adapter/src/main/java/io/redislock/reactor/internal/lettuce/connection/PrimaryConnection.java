@@ -187,6 +187,11 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         return reason == null ? null : StoreFailure.withoutEffect(reason, null).loggedIf(true);
     }
 
+    /** Whether the search for a connection began so recently that a caller with this timeout may see it succeed. */
+    public boolean isOutageYoung(Duration timeout) {
+        return monitor.isOutageYoung(timeout);
+    }
+
     boolean isObstacleLogged() {
         return outbox().isEventLoopBlocked() || monitor.isReasonLogged();
     }

@@ -30,6 +30,9 @@ final class StuckConnectionReconnector {
      */
     private static final Duration MAX_SILENCE = Duration.ofMillis(500);
 
+    /** Equals the default command timeout. A longer one does not count, or calls would pile up for as long. */
+    private static final Duration SHORT_OUTAGE = Duration.ofSeconds(2);
+
     private final Mono<?> connectAttempt;
     private final BooleanSupplier awaitsReplies;
     private final BooleanSupplier connected;
@@ -155,6 +158,10 @@ final class StuckConnectionReconnector {
     /** A failed attempt to connect logs its reason, and {@link EventLoopWatchdog} logs a blocked loop. */
     boolean isReasonLogged() {
         return lastFailure != null || EventLoopWatchdog.BLOCKED_MESSAGE.equals(reconnectReason);
+    }
+
+    boolean isOutageYoung(Duration timeout) {
+        return time.nanoTime() - reconnectStartNanos < Math.min(timeout.toNanos(), SHORT_OUTAGE.toNanos());
     }
 
     /**
