@@ -5,6 +5,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.VirtualLocks;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
@@ -109,6 +110,29 @@ class UsingWhenInDrainTest {
     @Test
     void callAfterTheDrainTimeoutIsRefused() {
         assertRefused(close(underFirstLock(DEBIT.repeat(10).then(SecondCall.WITH_LOCK.call.apply(locks)))));
+    }
+
+    @Test
+    void batchThatOutlastsTheDrainStopsBetweenTwoItems() {
+        List<String> steps = new ArrayList<>();
+        Flux<?> batch = Flux.range(0, 100).concatMap(item -> locks.withLock("item" + item, lock -> DEBIT
+                .doFirst(() -> steps.add("begun")).doOnNext(end -> steps.add("finished"))));
+
+        assertRefused(close(underFirstLock(batch.then())));
+
+        assertThat(steps).hasSize(22).endsWith("finished");
+    }
+
+    @Test
+    void lastItemOfABatchDoesNotProlongClosingBeyondItsTimeouts() {
+        underFirstLock(DEBIT.then(locks.withLock("item", lock -> Mono.never())).onErrorResume(lost -> Mono.never()))
+                .subscribe();
+
+        CompletableFuture<Void> closed = locks.close().toFuture();
+        virtual.pass(Duration.ofSeconds(25));
+
+        assertThat(closed).isCompleted();
+        assertThat(virtual.store.value("item")).isEmpty();
     }
 
     private <T> Mono<T> underFirstLock(Mono<T> work) {

@@ -22,14 +22,17 @@ public final class AwaitedUsingWhens {
     @GuardedBy("this")
     private final Map<Object, BooleanSupplier> awaitedBySubscriber = new IdentityHashMap<>();
     private volatile boolean recording;
+    private volatile boolean admittedAny;
 
     public void startRecording() {
         recording = true;
     }
 
-    synchronized void stopRecording() {
+    /** Returns whether the drain has admitted a call of theirs. It admits no more. */
+    synchronized boolean stopRecording() {
         recording = false;
         awaitedBySubscriber.clear();
+        return admittedAny;
     }
 
     /** A resource may acquire several locks, and a retry has the same subscriber, so entries add up. */
@@ -46,8 +49,12 @@ public final class AwaitedUsingWhens {
 
     /** Whether the work or the clean-up of one of them has made this call. */
     public boolean haveMade(ContextView call, Object subscriber) {
-        return recording && isAwaited(
+        boolean made = recording && isAwaited(
                 SubscriberChain.DOWNSTREAM.walkUntil(CallerLookup.findFirst(call, subscriber), this::isAwaited));
+        if (made) {
+            admittedAny = true;
+        }
+        return made;
     }
 
     private synchronized boolean isAwaited(Object subscriber) {

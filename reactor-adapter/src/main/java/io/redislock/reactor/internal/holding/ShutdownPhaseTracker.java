@@ -2,11 +2,13 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.reactor.internal.operator.MonoLosslessPublishOn;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.Durations;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.LeaderTerm;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReferenceFieldUpdater;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
 import reactor.core.publisher.Sinks;
@@ -18,6 +20,8 @@ import reactor.core.publisher.Sinks;
  *   <li><i>Draining.</i> Only nested calls may acquire locks. The phase ends when all locks are released, or at the
  *       drain timeout. It does not wait for a leader's lock, because a leader's work does not end by itself. It
  *       waits for a bare handle only if the application has set that timeout, because the handle may be abandoned.
+ *       A batch under {@code Mono.usingWhen} may have begun an item just before the timeout, and is refused the next.
+ *       So that this item can finish, the phase then borrows up to half of the close timeout.
  *   <li><i>Closed.</i> All new calls fail. The phase ends when no operation is under way, or at the close timeout.
  *   <li><i>Terminated.</i> Nothing is waited for or retried any longer.
  * </ol>
@@ -108,14 +112,23 @@ public final class ShutdownPhaseTracker {
             return drainBlockers.awaitZero(drainTimeout);
         });
         return drained.then(Mono.defer(() -> {
-            closed = true;
-            usingWhens.stopRecording();
-            onPhaseStart.run();
-            return closeBlockers.awaitZero(closeTimeout);
+            if (!usingWhens.stopRecording() || !draining) {
+                return close(closeTimeout, onPhaseStart);
+            }
+            Duration loan = closeTimeout.dividedBy(2);
+            Supplier<Duration> unused = time.startCountdown(loan);
+            return drainBlockers.awaitZeroAgain(loan).then(Mono.defer(() ->
+                    close(loan.plus(Durations.max(unused.get(), Duration.ZERO)), onPhaseStart)));
         })).doOnTerminate(() -> {
             terminated = true;
             termination.tryEmitEmpty();
         });
+    }
+
+    private Mono<Void> close(Duration timeout, Runnable onPhaseStart) {
+        closed = true;
+        onPhaseStart.run();
+        return closeBlockers.awaitZero(timeout);
     }
 
     /**
@@ -170,6 +183,10 @@ public final class ShutdownPhaseTracker {
 
         Mono<Void> awaitZero(Duration timeout) {
             decrement();
+            return awaitZeroAgain(timeout);
+        }
+
+        Mono<Void> awaitZeroAgain(Duration timeout) {
             // firstWithSignal can drop a value when its sources race, but both of these are empty.
             return Mono.firstWithSignal(reachedZero.asMono(), time.delay(timeout).then());
         }
