@@ -140,6 +140,21 @@ class RedisDownAtStartTest {
     }
 
     @Test
+    void callerThatRetriesAtOnceGetsItsThreadBack() {
+        patient.run(context -> {
+            Thread caller = Thread.currentThread();
+            for (Publisher<?> call : callsOf(context.getBean(ReactiveRedisLocks.class))) {
+                AtomicInteger onCaller = new AtomicInteger();
+
+                Flux.from(call).doOnError(refusal -> onCaller.addAndGet(Thread.currentThread() == caller ? 1 : 0))
+                        .retry(1000).onErrorComplete().subscribe().dispose();
+
+                assertThat(onCaller).hasValueLessThan(1000);
+            }
+        });
+    }
+
+    @Test
     void flightServesAHitButComputesNothingWithoutRedis() {
         patient.run(context -> {
             ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);

@@ -15,9 +15,11 @@ import io.redislock.reactor.internal.holding.Drain;
 import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.thread.AsyncLogger;
+import io.redislock.reactor.internal.thread.Refusals;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EngineClockAndStatus;
+import io.redislock.reactor.internal.work.ThreadLocalRestoringSubscriber;
 import io.redislock.reactor.internal.work.UpcomingWork;
 import io.redislock.spring.boot.internal.transaction.LockInsideTransactionWarnings;
 import java.time.Duration;
@@ -52,6 +54,7 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     private final LockOptions defaults;
     private final List<LockListener> listeners;
     private final LockInsideTransactionWarnings transactions = new LockInsideTransactionWarnings();
+    private final Refusals refusals = new Refusals(TimeSource.SYSTEM.applicationCodeExecutor(), () -> false);
     private volatile @Nullable Long stoppingSinceNanos;
 
     /**
@@ -234,7 +237,7 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
             if (acquiring != null) {
                 listeners.forEach(listener -> report(listener, acquiring.name(), failure));
             }
-            return Mono.error(failure);
+            return ThreadLocalRestoringSubscriber.publishInCallerContext(null, refusals, caller -> Mono.error(failure));
         });
     }
 
