@@ -16,7 +16,7 @@ class FlightCallerTest {
                 Mono.empty(), lock -> Mono.empty(), this);
         FlightCaller<String> caller =
                 new FlightCaller<>(new SingleFlightRegistry(this, TimeSource.SYSTEM, null, null, null), loader,
-                        false, null);
+                        () -> false, null);
         AtomicInteger freed = new AtomicInteger();
 
         caller.disposeWaitResources();
