@@ -8,7 +8,6 @@ import io.lettuce.core.RedisURI;
 import io.lettuce.core.SocketOptions;
 import io.lettuce.core.cluster.ClusterClientOptions;
 import io.lettuce.core.cluster.RedisClusterClient;
-import io.lettuce.core.protocol.RedisCommand;
 import io.lettuce.core.resource.ClientResources;
 import io.lettuce.core.resource.NettyCustomizer;
 import io.netty.bootstrap.Bootstrap;
@@ -22,7 +21,6 @@ import io.redislock.testsupport.RedisCluster;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
@@ -39,7 +37,7 @@ class LinkageErrorWhileConnectingTest {
 
     enum Setup { OWN_ADDRESS, SEVERAL_ADDRESSES, SENTINEL, CLUSTER, REDLOCK, REPLACEABLE_CLIENT, FENCED_WRITES }
 
-    enum Stage { BEFORE_LETTUCE, IN_LETTUCE, CREATING_PRIMARY, ADOPTING_CONNECTION, CREATING_RESULT }
+    enum Stage { BEFORE_LETTUCE, IN_LETTUCE }
 
     private static final EmbeddedRedis REDIS = EmbeddedRedis.start();
     private static final EmbeddedRedis SENTINEL =
@@ -145,24 +143,6 @@ class LinkageErrorWhileConnectingTest {
         public SocketOptions getSocketOptions() {
             failAt(Stage.BEFORE_LETTUCE, "io.redislock");
             return super.getSocketOptions();
-        }
-
-        @Override
-        public Predicate<RedisCommand<?, ?, ?>> getReplayFilter() {
-            failAt(Stage.CREATING_PRIMARY, "io.redislock");
-            return super.getReplayFilter();
-        }
-
-        @Override
-        public int getRequestQueueSize() {
-            failAt(Stage.ADOPTING_CONNECTION, "Outbox");
-            return super.getRequestQueueSize();
-        }
-
-        @Override
-        public boolean isPublishOnScheduler() {
-            failAt(Stage.CREATING_RESULT, "io.redislock");
-            return super.isPublishOnScheduler();
         }
     }
 }

@@ -83,7 +83,7 @@ final class Attempt extends QueuedCommand implements CoreSubscriber<Answer<Acqui
         return Math.max(0, (command == null ? now : command.atNanos) - madeNanos - serverSilenceNanosWhileQueued());
     }
 
-    /** See {@link LockStore#holdBackLeft}. */
+    /** See {@code LockStore.holdBackLeft}. */
     @Nullable Duration holdBackLeft(Throwable failure) {
         return entry.environment.store().holdBackLeft(waiter.key(), failure,
                 () -> entry.environment.nowNanos() - madeNanos);

@@ -30,7 +30,6 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
-import reactor.util.context.Context;
 
 import static io.redislock.reactor.topology.replicas.Replicas.get;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -90,7 +89,7 @@ abstract class ManagedServiceContract extends LockStoreContract {
         // Connects the way a replacement does, whereas the instances take the path of a first connection.
         store = new LettuceLockStore(
                 new OwnConnection(service.client(), List.of(), "contract:unused")
-                .connectingLater(opened -> { }, Context.empty()));
+                .connectingLater(opened -> { }));
         store.watch(new NoOpKeyWatcher()); // so that it publishes where tracking is refused
         deployment.closeAfterTest((AutoCloseable) () -> get(store.close()));
         get(store.query(LockKey.of("", "contract:unused"), Await.PATIENCE));

@@ -34,7 +34,6 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 import reactor.core.Disposable;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
-import reactor.util.context.Context;
 
 import static io.redislock.reactor.topology.replicas.Replicas.ONE_REPLICA;
 import static io.redislock.reactor.topology.replicas.Replicas.TWO_REPLICAS;
@@ -58,7 +57,7 @@ class ReplicasTopologyTest {
         RedisClient client = deployment.closeAfterTest(RedisClient.create());
         Connections granting = TestConnections.toPrimary(client.connect(RedisURI.create(stale.uri())), Mono.never());
         Connections elsewhere = new OwnConnection(client, List.of(RedisURI.create(other.primary().uri())), "unused")
-                .connectingLater(opened -> { }, Context.empty());
+                .connectingLater(opened -> { });
         deployment.closeAfterTest((AutoCloseable) () -> get(granting.close()));
         LockKey key = LockKey.of("", "key");
 

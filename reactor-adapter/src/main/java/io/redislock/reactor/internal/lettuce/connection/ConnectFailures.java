@@ -60,7 +60,7 @@ public final class ConnectFailures {
         return failure instanceof Exception plain ? plain : new IllegalStateException("Connecting has failed", failure);
     }
 
-    static @Nullable Throwable findLinkageError(Throwable failure) {
+    private static @Nullable Throwable findLinkageError(Throwable failure) {
         return withCausesAndSuppressed(failure, MAX_DEPTH).filter(LinkageError.class::isInstance)
                 .findFirst().orElse(null);
     }

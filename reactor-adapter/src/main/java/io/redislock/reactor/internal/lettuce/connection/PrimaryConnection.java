@@ -207,7 +207,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     }
 
     /** Why Lettuce has failed a command. After a shutdown, its own message names only the part that it met first. */
-    String explain(Throwable failure) {
+    public String explain(Throwable failure) {
         return isClientShutDown() ? SHUT_DOWN
                 : failure instanceof Error ? failure.toString() : ConnectFailures.messageOf(failure);
     }
