@@ -2,10 +2,10 @@ package io.redislock.reactor;
 
 import io.redislock.LockOptions;
 import io.redislock.LockUnavailableException;
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.composed.ReentrantJoinAndDeadlockCheck;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.LeaseServices;
-import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.kept.AcquisitionInOwners;
 import io.redislock.reactor.internal.kept.Awaiter;
 import io.redislock.reactor.internal.kept.LeaseOwner;

@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.OutageReporter;
 import java.time.Duration;

@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.holding;
 
 import io.redislock.internal.protocol.LockKey;
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.holding.RecentReleasesForReplay.KeyBatchToCheck;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;

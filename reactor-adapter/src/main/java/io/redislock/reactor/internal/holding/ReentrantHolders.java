@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.holding;
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.ActivityAwaitedAfterCancel;
 import io.redislock.reactor.internal.work.CallContext;
@@ -90,7 +91,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         return hasOpenHolderMatching(Holder::hasUnstoppableWork);
     }
 
-    /** See {@link AwaitedUsingWhens}. */
+    /** See {@code AwaitedUsingWhens}. */
     public void recordUsingWhensForDrain() {
         openHolders().forEach(Holder::recordUsingWhenForDrain);
     }
@@ -218,7 +219,7 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         private volatile @Nullable ReactorUsingWhen usingWhen;
         private volatile boolean presumedDropped;
         private volatile boolean revoked;
-        /** Whether it is a stream that has used up its part of the {@link Drain}. */
+        /** Whether it is a stream that has used up its part of the {@code Drain}. */
         private volatile boolean overdue;
         /**
          * Whether a leader's work made this call. It need not be volatile, because it is set before the lock is

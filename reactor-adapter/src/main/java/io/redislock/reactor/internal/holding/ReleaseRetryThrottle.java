@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.holding;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.ArrayDeque;

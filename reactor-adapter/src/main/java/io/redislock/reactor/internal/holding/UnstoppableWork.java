@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.holding;
 
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import java.time.Duration;
 
 import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;

@@ -5,7 +5,7 @@ import io.redislock.LocalHold;
 import io.redislock.LockListener;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.holding.Drain;
+import io.redislock.reactor.internal.closing.Drain;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.waiting.LockTable;

@@ -1,6 +1,6 @@
 package io.redislock.reactor.internal.queue;
 
-import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.ProcessQueueStore;
 import io.redislock.reactor.internal.store.Unavailable;

@@ -1,7 +1,7 @@
 package io.redislock.reactor.internal.queue;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
-import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.store.ProcessQueueStore;
 import java.time.Duration;
 import java.util.Optional;

@@ -3,7 +3,7 @@ package io.redislock.reactor.internal.waiting;
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.SharingMode;
-import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.queue.CrossProcessContentionState;
 import io.redislock.reactor.internal.queue.CrossProcessQueueManager;
 import io.redislock.reactor.internal.queue.ProcessQueueNode;

@@ -2,9 +2,9 @@ package io.redislock.reactor.internal.waiting;
 
 import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.AcquireReply;
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.holding.HeldLease;
 import io.redislock.reactor.internal.holding.HolderRelease;
-import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.queue.CrossProcessContentionState;
 import io.redislock.reactor.internal.store.Answer;

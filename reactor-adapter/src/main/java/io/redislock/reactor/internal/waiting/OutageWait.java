@@ -1,6 +1,6 @@
 package io.redislock.reactor.internal.waiting;
 
-import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.operator.Backoff;
 import io.redislock.reactor.internal.store.OutageReporter.CallKind;
 import io.redislock.reactor.internal.store.StoreFailure;

@@ -4,6 +4,7 @@ import static io.redislock.reactor.support.Interleavings.check;
 import static io.redislock.reactor.support.Interleavings.explore;
 import static io.redislock.reactor.support.Interleavings.inParallel;
 
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.LockProtectingWork;
 import io.redislock.reactor.internal.work.SingleLockGuard;

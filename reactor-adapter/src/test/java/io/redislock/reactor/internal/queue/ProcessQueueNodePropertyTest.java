@@ -3,7 +3,7 @@ package io.redislock.reactor.internal.queue;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.redislock.internal.lease.LeaseClock;
-import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.ProcessQueueStore;
 import io.redislock.reactor.internal.time.TimeSource;

@@ -1,7 +1,7 @@
 package io.redislock.spring.boot.internal.connection;
 
 import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.reactor.internal.holding.DefaultDrainTimeoutLimit;
+import io.redislock.reactor.internal.closing.DefaultDrainTimeoutLimit;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.stream.Stream;

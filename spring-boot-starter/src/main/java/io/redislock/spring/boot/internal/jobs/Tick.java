@@ -4,7 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.LockLostException;
 import io.redislock.LockOptions;
 import io.redislock.reactor.RedisLock;
-import io.redislock.reactor.internal.holding.DrainHold;
+import io.redislock.reactor.internal.closing.DrainHold;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.EnclosingWork;

@@ -1,8 +1,8 @@
 package io.redislock.spring.boot.internal.jobs;
 
 import io.redislock.reactor.ReactiveRedisLocks;
-import io.redislock.reactor.internal.holding.DrainHold;
-import io.redislock.reactor.internal.holding.ShutdownPhaseTracker;
+import io.redislock.reactor.internal.closing.DrainHold;
+import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.UUID;

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.closing;
 
 import java.time.Duration;
 

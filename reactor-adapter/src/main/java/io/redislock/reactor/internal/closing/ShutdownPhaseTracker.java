@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.closing;
 
 import io.redislock.reactor.internal.operator.MonoLosslessPublishOn;
 import io.redislock.reactor.internal.store.StoreFailure;
@@ -43,7 +43,7 @@ public final class ShutdownPhaseTracker {
         this.drainsBareHandles = drainsBareHandles;
     }
 
-    boolean drainsBareHandles() {
+    public boolean drainsBareHandles() {
         return drainsBareHandles;
     }
 
@@ -55,7 +55,7 @@ public final class ShutdownPhaseTracker {
         return new PendingOperation(this);
     }
 
-    PendingOperation delayDrain() {
+    public PendingOperation delayDrain() {
         return new PendingOperation(drainBlockers);
     }
 
@@ -91,11 +91,11 @@ public final class ShutdownPhaseTracker {
         return closed;
     }
 
-    void onTermination(Runnable task) {
+    public void onTermination(Runnable task) {
         termination.asMono().subscribe(null, null, task);
     }
 
-    boolean isTerminated() {
+    public boolean isTerminated() {
         return terminated;
     }
 

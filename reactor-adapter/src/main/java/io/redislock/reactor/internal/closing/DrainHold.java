@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.closing;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import org.jspecify.annotations.Nullable;

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.closing;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.reactor.internal.work.CallerLookup;
@@ -36,7 +36,7 @@ public final class AwaitedUsingWhens {
     }
 
     /** A resource may acquire several locks, and a retry has the same subscriber, so entries add up. */
-    void add(ReactorUsingWhen usingWhen, BooleanSupplier awaited) {
+    public void add(ReactorUsingWhen usingWhen, BooleanSupplier awaited) {
         Object subscriber = recording && usingWhen.kind() == WorkKind.SINGLE_RESULT ? usingWhen.subscriber() : null;
         if (subscriber != null) {
             synchronized (this) {
