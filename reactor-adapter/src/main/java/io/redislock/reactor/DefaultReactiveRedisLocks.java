@@ -10,7 +10,6 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.closing.Drain;
 import io.redislock.reactor.internal.closing.DrainHold;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.flight.SingleFlight;
@@ -42,7 +41,6 @@ import java.util.Optional;
 import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
-import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 import reactor.core.scheduler.Scheduler;
 import reactor.util.context.ContextView;
@@ -64,6 +62,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     private final Duration drainTimeout;
     private final LowLevelOperations lowLevel;
     private final LocalHolds holds;
+    private final LocksCloser closer;
     private final Mono<Void> closed;
     private final SingleFlightRegistry flights;
 
@@ -90,8 +89,9 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         requireSupported(defaults);
         this.lowLevel = new LowLevelOperations(store, time, closing, signals, leases, table, defaults);
         Disposable threads = time.applicationCodeExecutor().retainThreads();
-        this.closed = Mono.deferContextual(closer ->
-                        drainAndClose(Drain.of(drainTimeout, settings.drainTimeoutChosen(), closer), settings))
+        this.holds = new LocalHolds(table);
+        this.closer = new LocksCloser(closing, table, holds, time, settings);
+        this.closed = Mono.deferContextual(closer::drainAndClose)
                 .doOnTerminate(outages::stopRecordingFailures)
                 .then(Mono.defer(store::close))
                 .doOnTerminate(leases::stopTimersAndFlushWarnings)
@@ -99,7 +99,6 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
                 .doOnTerminate(threads::dispose)
                 .cache();
         this.flights = new SingleFlightRegistry(leases, time, closing, signals, admission);
-        this.holds = new LocalHolds(table);
         settings.listeners().forEach(holds::supplyHoldAgeLookupTo);
         table.watch(leases);
     }
@@ -194,30 +193,9 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
     @Override
     public Mono<Void> close() {
         return ThreadLocalRestoringSubscriber.publishInCallerContext(null, Mono.deferContextual(caller -> {
-            holds.reportWorkToDrain(caller);
+            closer.reportWorkToDrain(caller);
             return new MonoLosslessPublishOn<>(closed, time.applicationCodeExecutor());
         }));
-    }
-
-    private Mono<Void> drainAndClose(Drain drain, LocksSettings settings) {
-        closing.usingWhens().startRecording();
-        holds.recordUsingWhensForDrain();
-        Disposable streams = drain.forStreams().equals(drain.timeout()) ? Disposables.disposed()
-                : time.delayThenLeaveTimerThread(drain.forStreams())
-                        .concatWith(time.delayThenLeaveTimerThread(Drain.CHECK_INTERVAL).repeat())
-                        .any(due -> holds.tryStopAwaitingStreams()).subscribe();
-        return closing.drainAndClose(drain.timeout(), settings.closeTimeout(), () -> dismiss(drain))
-                .doOnTerminate(streams::dispose);
-    }
-
-    /** Ends what the present phase of closing no longer allows. The last phase cancels the running work. */
-    private void dismiss(Drain drain) {
-        if (closing.isClosed()) {
-            holds.warnOfUnfinishedWork(drain);
-        } else {
-            holds.onStartOfDrain(drain);
-        }
-        table.dismiss();
     }
 
     /** Everything that may acquire a lock runs inside the {@link MonoDiscardOnCancel}. */

@@ -15,6 +15,12 @@ public record Drain(Duration timeout, Duration forStreams) {
     /** The key for a {@code Duration} in the context of {@code close()}: how long the application has been stopping. */
     public static final String STOPPING_FOR = Drain.class.getName() + ".stoppingFor";
 
+    /**
+     * The key under which a caller of {@code close()} may put a {@code Consumer<String>} into its context. If there are
+     * locks that a drain waits for, the consumer gets the key of the oldest.
+     */
+    public static final String ON_WORK_TO_DRAIN = Drain.class.getName() + ".onWorkToDrain";
+
     public static final Duration DEFAULT_TIMEOUT = Duration.ofSeconds(20);
     /** How often overdue streams are checked for being the last work. */
     public static final Duration CHECK_INTERVAL = Duration.ofMillis(200);

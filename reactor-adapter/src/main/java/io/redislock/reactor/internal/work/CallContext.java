@@ -35,7 +35,7 @@ import reactor.util.context.ContextView;
  * <li>{@link ExpectedLockDeletionMarker} is set by the starter for the lock under which it loads a cache entry.
  * <li>{@code LocalHolds.ON_REVOKED} is set by the Actuator endpoint. {@code revoke} tells it how long the key will
  *     take to become free.
- * <li>{@code LocalHolds.ON_WORK_TO_DRAIN} is set by the starter for the {@code close()} after an aborted startup. Its
+ * <li>{@code Drain.ON_WORK_TO_DRAIN} is set by the starter for the {@code close()} after an aborted startup. Its
  *     callback gets the key of the oldest lock that the drain waits for.
  * <li>Micrometer's observation of the held lock is set by {@code ObservedLock} through {@link WorkContext#within}, as
  *     the parent of the work's spans.

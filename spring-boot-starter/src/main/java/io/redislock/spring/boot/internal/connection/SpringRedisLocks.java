@@ -12,7 +12,6 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.closing.Drain;
 import io.redislock.reactor.internal.flight.SingleFlight;
-import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.reactor.internal.thread.Refusals;
@@ -201,7 +200,7 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
         Consumer<String> warn = key -> AsyncLogger.LOG.warn("The startup was aborted while the lock {} was held. "
                 + "Spring may already have closed beans that its work needs, such as a DataSource. Run such work in an "
                 + "ApplicationRunner, where the locks drain first", WireText.shown(key));
-        connection.stop(isRunning() ? Context.of(LocalHolds.ON_WORK_TO_DRAIN, warn) : Context.empty());
+        connection.stop(isRunning() ? Context.of(Drain.ON_WORK_TO_DRAIN, warn) : Context.empty());
     }
 
     /**
