@@ -2,8 +2,8 @@ package io.redislock.reactor.internal.flight;
 
 import io.redislock.LockUnavailableException;
 import io.redislock.internal.protocol.LockKey;
+import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
-import io.redislock.reactor.internal.holding.CallbackThreadChooser;
 import io.redislock.reactor.internal.kept.AcquisitionInOwners;
 import io.redislock.reactor.internal.overload.AdmissionControl;
 import io.redislock.reactor.internal.store.Unavailable;

@@ -7,6 +7,7 @@ import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.operator.Subscriptions;
 import io.redislock.reactor.internal.store.Answer;

@@ -4,6 +4,7 @@ import io.redislock.LockLoss;
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.WireText;
+import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.holding.ReleaseRetryThrottle.Priority;
 import io.redislock.reactor.internal.holding.ReleaseRetryThrottle.RetryQueue;

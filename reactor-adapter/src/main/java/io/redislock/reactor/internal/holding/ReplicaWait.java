@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.RequiredReplicas;
+import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;

@@ -1,7 +1,7 @@
 package io.redislock.reactor.internal.waiting;
 
+import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
-import io.redislock.reactor.internal.holding.CallbackThreadChooser;
 import io.redislock.reactor.internal.overload.AdmissionControl;
 import io.redislock.reactor.internal.queue.CrossProcessQueueManager;
 import io.redislock.reactor.internal.store.LockStore;

@@ -6,6 +6,7 @@ import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.AcquireReply;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
+import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.holding.ReleaseSender.Outcome;
 import io.redislock.reactor.internal.overload.AdmissionControl;

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.callbacks;
 
 import io.redislock.LockListener;
 import io.redislock.internal.protocol.LockKey;
@@ -101,7 +101,7 @@ public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler schedul
     }
 
     /** Delivers the outcome of a release, which the result of the work follows. */
-    void reportThenDeliver(LockKey key, ContextView context, Deadlines deadlines, Supplier<Caller> caller,
+    public void reportThenDeliver(LockKey key, ContextView context, Deadlines deadlines, Supplier<Caller> caller,
             Runnable report, Runnable result) {
         boolean reported = time.applicationCodeExecutor().tryRunOnCurrentThread(key.name(), report);
         boolean awaited = CallingThread.awaits(context);
@@ -118,7 +118,7 @@ public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler schedul
         }
     }
 
-    void reportThenDeliverOnOtherThread(Runnable report, Runnable result) {
+    public void reportThenDeliverOnOtherThread(Runnable report, Runnable result) {
         deliverOnOtherThread(() -> Caller.NONE, inOrder(report, result));
     }
 
@@ -143,7 +143,7 @@ public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler schedul
     }
 
     /** Runs the task on the current thread if the timer has been shut down. */
-    void runOnExpiryTimer(Runnable task) {
+    public void runOnExpiryTimer(Runnable task) {
         Runnable counted = delayCloseUntilRun(task);
         try {
             time.scheduleLossAnnouncement(counted);
