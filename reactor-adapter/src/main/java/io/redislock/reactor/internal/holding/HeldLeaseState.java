@@ -8,6 +8,7 @@ import io.redislock.internal.lease.Validity;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.internal.protocol.SharingMode;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
+import io.redislock.reactor.internal.store.OwnedKey;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import reactor.util.context.Context;

@@ -4,6 +4,7 @@ import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.HolderNote;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.OwnedKey;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;

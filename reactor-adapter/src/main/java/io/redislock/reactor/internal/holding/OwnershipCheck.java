@@ -2,8 +2,10 @@ package io.redislock.reactor.internal.holding;
 
 import io.redislock.LockLoss;
 import io.redislock.internal.protocol.OwnedReply;
+import io.redislock.reactor.internal.releasing.ReleaseSender;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.OwnedKey;
 import io.redislock.reactor.internal.time.Durations;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;

@@ -73,7 +73,7 @@ final class Renewal extends Deadline {
     }
 
     /**
-     * The leases of a shared key fall due together, so that they share {@link SharedKeyCommandBatcher}. Each key has
+     * The leases of a shared key fall due together, so that they share {@code SharedKeyCommandBatcher}. Each key has
      * its own beat.
      */
     void planNext() {

@@ -6,6 +6,7 @@ import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.Fencing;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.OwnedKey;
 import io.redislock.reactor.internal.store.ReplicaWaitOutcome;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Durations;

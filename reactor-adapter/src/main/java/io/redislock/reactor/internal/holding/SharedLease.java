@@ -1,7 +1,8 @@
 package io.redislock.reactor.internal.holding;
 
-import io.redislock.reactor.internal.holding.ReleaseSender.Outcome;
+import io.redislock.reactor.internal.releasing.ReleaseSender.Outcome;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.OwnedKey;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;

@@ -30,7 +30,7 @@
  *
  * <h2>Release and handoff</h2>
  *
- * <p>{@link HolderRelease} either hands the lease off or passes it to {@link ReleaseSender}, which repeats the release
+ * <p>{@link HolderRelease} either hands the lease off or passes it to {@code ReleaseSender}, which repeats the release
  * until Redis replies or the key has expired. The first local waiter inherits the lease
  * ({@link HolderRelease#handOnTo}) if all of the following are true:
  * <ul>
@@ -51,17 +51,11 @@
  * ({@code ReentrantJoinAndDeadlockCheck}). {@link ReentrantHolders} lists the calls that use a lease, and the last of
  * them to end releases it.
  *
- * <h2>Releases that a failover undoes</h2>
- *
- * <p>A promoted replica may not have received the latest releases. {@link RecentReleasesForReplay} therefore remembers
- * them. After a reconnect, {@link FailoverReleaseReplay} reads their keys and repeats each release that was undone, at
- * the pace that {@link ReleaseReplayPacer} allows.
- *
  * <h2>Readers and permits</h2>
  *
  * <p>The readers or permits of a lock share one string key, which lists each holder's deadline and owner value
  * ({@code shared.lua}). The key's TTL serves as the clock for those deadlines. Because there is only one key, slot
- * migration needs no special handling, but commands cost more as holders are added, so {@link SharedKeyCommandBatcher}
+ * migration needs no special handling, but commands cost more as holders are added, so {@code SharedKeyCommandBatcher}
  * combines them. One attempt serves up to 64 waiters. A waiting writer bars new readers with a mark in the same key
  * ({@code WaitingWriterMark}).
  *

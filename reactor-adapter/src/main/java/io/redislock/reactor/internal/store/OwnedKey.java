@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.store;
 
 import io.redislock.LockOptions;
 import io.redislock.internal.protocol.LockKey;
@@ -11,7 +11,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
  *
  * @param copyMayFollow whether a copy of the acquisition may still run on the server later
  * @param valueKnown whether the application knows the value, and so could take the key with it again. That can become
- *     true after the release, so the {@link FailoverReleaseReplay} shares this flag with the lease.
+ *     true after the release, so the {@code FailoverReleaseReplay} shares this flag with the lease.
  */
 public record OwnedKey(LockKey key, String value, LockOptions options, boolean copyMayFollow,
         AtomicBoolean valueKnown) {
@@ -27,12 +27,12 @@ public record OwnedKey(LockKey key, String value, LockOptions options, boolean c
     }
 
     /** Whose the key is, when this is what it holds. */
-    OwnedReply whose(Optional<String> present) {
+    public OwnedReply whose(Optional<String> present) {
         return present.isEmpty() ? OwnedReply.ABSENT : present.get().equals(value) ? OwnedReply.DONE : OwnedReply.OTHER;
     }
 
     /** The same for the last release, after which no copy is expected. */
-    OwnedKey withoutCopy() {
+    public OwnedKey withoutCopy() {
         return new OwnedKey(key, value, options, false, valueKnown);
     }
 }

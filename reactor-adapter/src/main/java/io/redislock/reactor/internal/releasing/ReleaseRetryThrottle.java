@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.releasing;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
@@ -37,7 +37,7 @@ import org.jspecify.annotations.Nullable;
  * <p>After a large burst, releases can still be queued at shutdown. Closing sends them as fast as the server allows,
  * for up to {@code closeTimeout}.
  */
-final class ReleaseRetryThrottle {
+public final class ReleaseRetryThrottle {
 
     /**
      * The order in which queued releases are sent, most urgent first. {@code ACQUIRED} and {@code MAYBE_ACQUIRED} are
@@ -88,7 +88,7 @@ final class ReleaseRetryThrottle {
     /** Lets a release skip the monitor in the normal case, in which there is no queue. */
     private volatile boolean hasQueues;
 
-    ReleaseRetryThrottle(TimeSource clock, ShutdownPhaseTracker shutdown) {
+    public ReleaseRetryThrottle(TimeSource clock, ShutdownPhaseTracker shutdown) {
         this.clock = clock;
         this.shutdown = shutdown;
     }

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.releasing;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.reactor.internal.store.StoreFailure;

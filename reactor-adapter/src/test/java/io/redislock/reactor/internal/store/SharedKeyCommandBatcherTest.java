@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.store;
 
 import static io.redislock.reactor.support.FencingRequests.forNewToken;
 import static org.assertj.core.api.Assertions.assertThat;
@@ -10,10 +10,6 @@ import io.redislock.internal.protocol.OwnerToken;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.SharedKeyBatch;
 import io.redislock.internal.protocol.SharingMode;
-import io.redislock.reactor.internal.store.Answer;
-import io.redislock.reactor.internal.store.LockStore;
-import io.redislock.reactor.internal.store.SharedKeyBatchStore;
-import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.lang.reflect.Proxy;

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.releasing;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.WireText;
@@ -14,7 +14,7 @@ import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
  * Logs a warning that a single cause can trigger for hundreds of locks. The first key is logged as a warning at once.
  * Further keys are logged at debug level, and counted in a periodic summary warning.
  */
-final class AggregatedWarning {
+public final class AggregatedWarning {
 
     private static final Duration SUMMARY_INTERVAL = Duration.ofSeconds(10);
 
@@ -30,13 +30,13 @@ final class AggregatedWarning {
     private @Nullable String lastKey;
 
     /** The first format has a placeholder for a key, and the second for the number of locks and the last key. */
-    AggregatedWarning(TimeSource clock, String singleFormat, String summaryFormat) {
+    public AggregatedWarning(TimeSource clock, String singleFormat, String summaryFormat) {
         this.clock = clock;
         this.singleFormat = singleFormat;
         this.summaryFormat = summaryFormat;
     }
 
-    synchronized void warnOrCountForSummary(String key) {
+    public synchronized void warnOrCountForSummary(String key) {
         lastKey = WireText.shown(key);
         if (aggregating) {
             suppressedCount++;
@@ -67,7 +67,7 @@ final class AggregatedWarning {
         startSummaryInterval();
     }
 
-    synchronized void logSummaryAndStopTimer() {
+    public synchronized void logSummaryAndStopTimer() {
         timer.dispose();
         logSummary();
         // No summary will follow, so the next repeat must be a warning again, or it could go unnoticed.

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.releasing;
 
 import io.redislock.LockLoss;
 import io.redislock.LockOptions;
@@ -6,12 +6,14 @@ import io.redislock.internal.protocol.OwnedReply;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.callbacks.CallbackThreadChooser;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
-import io.redislock.reactor.internal.holding.ReleaseRetryThrottle.Priority;
-import io.redislock.reactor.internal.holding.ReleaseRetryThrottle.RetryQueue;
 import io.redislock.reactor.internal.operator.Backoff;
+import io.redislock.reactor.internal.releasing.ReleaseRetryThrottle.Priority;
+import io.redislock.reactor.internal.releasing.ReleaseRetryThrottle.RetryQueue;
 import io.redislock.reactor.internal.store.Answer;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.OutageReporter.CallKind;
+import io.redislock.reactor.internal.store.OwnedKey;
+import io.redislock.reactor.internal.store.SharedKeyCommandBatcher;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -68,11 +70,11 @@ public final class ReleaseSender {
         }
 
         /** The result is valid only before the lease's deadline, because afterward the key may simply have expired. */
-        @Nullable LockLoss provenLoss() {
+        public @Nullable LockLoss provenLoss() {
             return loss;
         }
 
-        static Outcome of(OwnedReply reply, boolean copyMayHaveRun) {
+        public static Outcome of(OwnedReply reply, boolean copyMayHaveRun) {
             if (reply == OwnedReply.DONE) {
                 return DELETED;
             }
@@ -111,7 +113,8 @@ public final class ReleaseSender {
     /** The number of background releases that are still under way, or that were given up because closing timed out. */
     private final AtomicInteger unfinishedBackgroundReleases = new AtomicInteger();
 
-    ReleaseSender(LockStore store, SharedKeyCommandBatcher batcher, TimeSource clock, ShutdownPhaseTracker shutdown,
+    public ReleaseSender(LockStore store, SharedKeyCommandBatcher batcher, TimeSource clock,
+            ShutdownPhaseTracker shutdown,
             CallbackThreadChooser signals, Consumer<String> onReply, Consumer<String> onGivenUp,
             ReleaseRetryThrottle throttle, FailoverReleaseReplay replay) {
         this.store = store;
@@ -135,12 +138,12 @@ public final class ReleaseSender {
      * @param leaveFor if positive, the release makes the key expire this long from now, instead of deleting it
      * @param onOutcome receives the outcome, exactly once
      */
-    RetryingRelease newHolderRelease(OwnedKey owned, Duration keyLife, Duration leaveFor, ContextView context,
+    public RetryingRelease newHolderRelease(OwnedKey owned, Duration keyLife, Duration leaveFor, ContextView context,
             Consumer<Outcome> onOutcome) {
         return new RetryingRelease(Reason.HOLDER, owned, keyLife, leaveFor, context, onOutcome);
     }
 
-    void releaseInBackground(OwnedKey owned, Duration keyLife, ContextView context) {
+    public void releaseInBackground(OwnedKey owned, Duration keyLife, ContextView context) {
         unfinishedBackgroundReleases.incrementAndGet();
         new RetryingRelease(Reason.CLEAN_UP, owned, keyLife, Duration.ZERO, context, outcome -> {
             if (outcome != Outcome.UNANSWERED) {
@@ -164,7 +167,7 @@ public final class ReleaseSender {
         }
     }
 
-    void flushUnreleasedLockWarnings() {
+    public void flushUnreleasedLockWarnings() {
         givenUpWarning.logSummaryAndStopTimer();
         int unfinishedCount = unfinishedBackgroundReleases.get();
         if (unfinishedCount > 0) {
@@ -173,7 +176,7 @@ public final class ReleaseSender {
         }
     }
 
-    final class RetryingRelease extends ShutdownPhaseTracker.PendingOperation
+    public final class RetryingRelease extends ShutdownPhaseTracker.PendingOperation
             implements CoreSubscriber<Answer<OwnedReply>>, ReleaseRetryThrottle.ThrottledRelease {
 
         private static final AtomicIntegerFieldUpdater<RetryingRelease> REPORTED =
@@ -207,7 +210,7 @@ public final class ReleaseSender {
             this.onOutcome = onOutcome;
         }
 
-        void sendOrEnqueue() {
+        public void sendOrEnqueue() {
             if (ended != 0) {
                 return;
             }

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.store;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.AcquireReply;
@@ -11,10 +11,6 @@ import io.redislock.internal.protocol.SharedKeyBatch.ReleaseOrExtensionKind;
 import io.redislock.reactor.internal.operator.Steps;
 import io.redislock.reactor.internal.operator.SubscribedFirst;
 import io.redislock.reactor.internal.operator.Subscriptions;
-import io.redislock.reactor.internal.store.Answer;
-import io.redislock.reactor.internal.store.Fencing;
-import io.redislock.reactor.internal.store.LockStore;
-import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.Deadline;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.tracing.CallerTracingContext;
@@ -55,7 +51,7 @@ import reactor.util.context.Context;
  * {@code holdAfter}, or after a revocation. A renewal that ran after that release would keep the lock taken for too
  * long. So the release must cancel it, but the {@link LockStore} cannot cancel one command of a batch.
  */
-final class SharedKeyCommandBatcher {
+public final class SharedKeyCommandBatcher {
 
     /** Bounds the time for which one script blocks Redis. */
     private static final int MAX_COMMANDS_PER_BATCH = 128;
@@ -65,7 +61,7 @@ final class SharedKeyCommandBatcher {
     private final Deadlines deadlines;
     private final Map<LockKey, Batch> openBatches = new ConcurrentHashMap<>();
 
-    SharedKeyCommandBatcher(LockStore store, Deadlines deadlines) {
+    public SharedKeyCommandBatcher(LockStore store, Deadlines deadlines) {
         this.store = store;
         this.deadlines = deadlines;
     }
@@ -75,7 +71,7 @@ final class SharedKeyCommandBatcher {
      * another caller. The {@code contextWrite} changes nothing, but it makes Reactor's automatic context propagation
      * restore the thread-locals from the subscriber's context.
      */
-    static <T> void subscribeInCallerContext(Mono<T> command, CoreSubscriber<T> subscriber) {
+    public static <T> void subscribeInCallerContext(Mono<T> command, CoreSubscriber<T> subscriber) {
         command.contextWrite(same -> same).subscribe(subscriber);
     }
 
@@ -86,7 +82,7 @@ final class SharedKeyCommandBatcher {
      * release that another thread is sending at the same moment, and may then find the key busy. That does no harm,
      * because the reply to that release triggers a new attempt.
      */
-    Mono<Answer<AcquireReply>> acquire(LockKey key, List<OwnerToken> tokens, Duration expiry,
+    public Mono<Answer<AcquireReply>> acquire(LockKey key, List<OwnerToken> tokens, Duration expiry,
             @Nullable Fencing fencing, Duration timeout) {
         if (fencing == null && isBatched(key)) {
             return addToBatch(key, new SharedKeyBatch(List.of(), tokens, expiry), timeout, true,
@@ -105,7 +101,8 @@ final class SharedKeyCommandBatcher {
                 : store.acquire(key, tokens.get(0), expiry, fencing, timeout);
     }
 
-    Mono<Answer<OwnedReply>> releaseOrExpireAfter(LockKey key, String value, Duration leaveFor, Duration timeout) {
+    public Mono<Answer<OwnedReply>> releaseOrExpireAfter(LockKey key, String value, Duration leaveFor,
+            Duration timeout) {
         return leaveFor.toMillis() > 0 ? extend(key, value, leaveFor, timeout) : release(key, value, timeout);
     }
 
@@ -121,7 +118,7 @@ final class SharedKeyCommandBatcher {
                 () -> store.extend(key, value, expiry, timeout));
     }
 
-    Mono<Answer<OwnedReply>> renew(LockKey key, String value, Duration expiry, @Nullable Fencing fencing,
+    public Mono<Answer<OwnedReply>> renew(LockKey key, String value, Duration expiry, @Nullable Fencing fencing,
             Duration timeout) {
         Supplier<Mono<Answer<OwnedReply>>> unbatched = () -> store.prolong(key, value, expiry, fencing, timeout);
         return isBatched(key)

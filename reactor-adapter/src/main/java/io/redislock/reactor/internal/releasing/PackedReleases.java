@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.releasing;
 
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.SharingMode;

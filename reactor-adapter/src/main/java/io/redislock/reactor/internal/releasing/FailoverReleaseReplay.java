@@ -1,9 +1,11 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.releasing;
 
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
-import io.redislock.reactor.internal.holding.RecentReleasesForReplay.KeyBatchToCheck;
+import io.redislock.reactor.internal.releasing.RecentReleasesForReplay.KeyBatchToCheck;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.store.OwnedKey;
+import io.redislock.reactor.internal.store.SharedKeyCommandBatcher;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -49,7 +51,7 @@ import reactor.core.publisher.Signal;
  *   <li>The old primary was demoted by hand and cannot reach the new one. Its clients can then still see the lock.
  * </ul>
  */
-final class FailoverReleaseReplay {
+public final class FailoverReleaseReplay {
 
     private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(2);
     /** A sweep removes the obsolete releases. That only frees memory, because a pass skips them anyway. */
@@ -65,7 +67,7 @@ final class FailoverReleaseReplay {
     /** Each server has its own list, so that busy Cluster masters do not displace the releases of a failed one. */
     private final Map<Object, ServerReplay> servers = new ConcurrentHashMap<>();
 
-    FailoverReleaseReplay(LockStore store, SharedKeyCommandBatcher batcher, TimeSource clock,
+    public FailoverReleaseReplay(LockStore store, SharedKeyCommandBatcher batcher, TimeSource clock,
             ShutdownPhaseTracker shutdown, Consumer<String> onKeyChanged, ReleaseRetryThrottle throttle) {
         this.store = store;
         this.batcher = batcher;
@@ -92,16 +94,16 @@ final class FailoverReleaseReplay {
     }
 
     /** A new pass replaces the server's running one, so that repeated reconnects do not multiply the load. */
-    void startReplay(Predicate<String> keysOnTheWire) {
+    public void startReplay(Predicate<String> keysOnTheWire) {
         servers.values().stream().filter(server -> server.releases.tryMarkDue(keysOnTheWire))
                 .forEach(ServerReplay::startPass);
     }
 
-    void excludeFromReplay(LockKey key, String value) {
+    public void excludeFromReplay(LockKey key, String value) {
         servers.values().forEach(server -> server.releases.excludeFromReplay(key, value));
     }
 
-    void close() {
+    public void close() {
         servers.values().forEach(ServerReplay::dispose);
     }
 

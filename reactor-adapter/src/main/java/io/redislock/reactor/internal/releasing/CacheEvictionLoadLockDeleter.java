@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.releasing;
 
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.WireText;
@@ -36,7 +36,7 @@ import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
  * lock. Lettuce can still send it again after a reconnect, which may cost one extra load. A deletion ignores the
  * configured command timeout, and never waits for a replica.
  */
-final class CacheEvictionLoadLockDeleter {
+public final class CacheEvictionLoadLockDeleter {
 
     private static final int MAX_IN_FLIGHT_PER_SERVER = 32;
     /** This many keys of ordinary length take about 15 MB of heap. */
@@ -55,7 +55,7 @@ final class CacheEvictionLoadLockDeleter {
      */
     private final Map<Object, ServerBacklog> backlogs = new ConcurrentHashMap<>();
 
-    CacheEvictionLoadLockDeleter(LockStore store, OutageReporter outages, Consumer<String> onKeyChanged,
+    public CacheEvictionLoadLockDeleter(LockStore store, OutageReporter outages, Consumer<String> onKeyChanged,
             ShutdownPhaseTracker shutdown) {
         this.store = store;
         this.outages = outages;
@@ -64,7 +64,7 @@ final class CacheEvictionLoadLockDeleter {
     }
 
     /** Sends the deletion before returning, or adds it to the backlog. If that is full, skips it and returns false. */
-    boolean trySubmitDeletion(LockKey key) {
+    public boolean trySubmitDeletion(LockKey key) {
         Object server = store.serverOf(key);
         synchronized (this) {
             ServerBacklog backlog = backlogs.computeIfAbsent(server, idle -> new ServerBacklog());
@@ -80,7 +80,7 @@ final class CacheEvictionLoadLockDeleter {
         return true;
     }
 
-    void sendWaitingDeletion(LockKey key) {
+    public void sendWaitingDeletion(LockKey key) {
         if (!backlogs.isEmpty() && removeWaiting(key)) {
             deleteLock(key).doOnTerminate(shutdown.delayClose()::markDone).subscribe();
         }

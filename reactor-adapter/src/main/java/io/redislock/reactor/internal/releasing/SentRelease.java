@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.holding;
+package io.redislock.reactor.internal.releasing;
 
 import io.redislock.internal.protocol.LockKey;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -14,7 +14,7 @@ final class SentRelease {
 
     final LockKey key;
     final String value;
-    /** Is shared with the lease: see {@link OwnedKey#valueKnown}. */
+    /** Is shared with the lease: see {@code OwnedKey.valueKnown}. */
     final AtomicBoolean valueKnown;
     /** Later than the release if that only set the key's expiry, as for {@code holdAtLeast}. */
     final long keyFreeAtNanos;
