@@ -58,10 +58,12 @@ class ArchitectureTest {
         "releasing,          callbacks closing work store operator time",
         "callbacks,          closing work overload store operator time",
         "closing,            work store operator time",
-        "lettuce,            lettuce.replicas lettuce.connection lettuce.pubsub lettuce.command overload store time",
-        "lettuce.replicas,   lettuce.connection lettuce.loop lettuce.command store operator time",
-        "lettuce.cluster,    lettuce.connection lettuce.pubsub lettuce.command store operator time",
-        "lettuce.connection, lettuce.loop lettuce.pubsub lettuce.command overload store operator time",
+        "lettuce,            lettuce.socket lettuce.replicas lettuce.connection lettuce.pubsub lettuce.command"
+                + " overload store time",
+        "lettuce.replicas,   lettuce.socket lettuce.connection lettuce.loop lettuce.command store operator time",
+        "lettuce.cluster,    lettuce.socket lettuce.connection lettuce.pubsub lettuce.command store operator time",
+        "lettuce.connection, lettuce.socket lettuce.loop lettuce.pubsub lettuce.command overload store operator time",
+        "lettuce.socket,     lettuce.loop lettuce.command operator time",
         "lettuce.pubsub,     lettuce.command store time",
         "lettuce.loop,       time",
         "lettuce.command,    store",
@@ -203,7 +205,7 @@ class ArchitectureTest {
     /** A native image keeps only what it is told of. Updaters of fields are found by the compiler of the image. */
     @Test
     void reflectionIsOnlyWhereNativeImagesAreToldOfIt() {
-        noClasses().that().doNotHaveFullyQualifiedName(INTERNAL + "lettuce.connection.HiddenField")
+        noClasses().that().doNotHaveFullyQualifiedName(INTERNAL + "lettuce.socket.HiddenField")
                 .and().doNotHaveFullyQualifiedName(INTERNAL + "spare.SpareThreadPoolRegistry")
                 .and().doNotHaveFullyQualifiedName(INTERNAL + "work.UsingWhenStage")
                 // reads only fields of the application's hooks, and does without those that an image lacks

@@ -5,12 +5,12 @@ import io.lettuce.core.AbstractRedisClient;
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
-import io.redislock.reactor.internal.lettuce.connection.ConnectFailures;
 import io.redislock.reactor.internal.lettuce.connection.Connections;
-import io.redislock.reactor.internal.lettuce.connection.HiddenField;
 import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
-import io.redislock.reactor.internal.lettuce.connection.RedisEndpointConnector;
 import io.redislock.reactor.internal.lettuce.connection.SingleServerConnections;
+import io.redislock.reactor.internal.lettuce.socket.ConnectFailures;
+import io.redislock.reactor.internal.lettuce.socket.HiddenField;
+import io.redislock.reactor.internal.lettuce.socket.Sockets;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.time.FailedFeatureRetryBackoff;
 import io.redislock.reactor.internal.time.TimeSource;
@@ -172,7 +172,7 @@ final class ClientSwitchingConnections implements Connections {
         return Mono.defer(() -> {
             // This call changes the route if the client has been shut down, which ends the retries.
             currentConnections();
-            return route != next ? Mono.<ClientConnections>empty() : RedisEndpointConnector.closeIfCancelled(
+            return route != next ? Mono.<ClientConnections>empty() : Sockets.closeIfCancelled(
                     unwanted -> unwanted.closeAndShutDownClient().subscribe(), null, () -> opener.apply(origin));
         })
                 // This must precede retryWhen, which can drop a value and so leave the connections open forever.

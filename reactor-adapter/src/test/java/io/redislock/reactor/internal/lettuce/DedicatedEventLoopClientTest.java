@@ -19,7 +19,7 @@ import io.netty.bootstrap.Bootstrap;
 import io.netty.channel.Channel;
 import io.netty.channel.EventLoopGroup;
 import io.netty.util.concurrent.DefaultThreadFactory;
-import io.redislock.reactor.internal.lettuce.connection.HiddenField;
+import io.redislock.reactor.internal.lettuce.socket.HiddenField;
 import io.redislock.reactor.support.LoggedLines;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisServer;

@@ -3,6 +3,7 @@ package io.redislock.reactor.internal.lettuce.cluster;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
 import io.redislock.reactor.internal.lettuce.connection.RedisEndpointConnector;
+import io.redislock.reactor.internal.lettuce.socket.Sockets;
 import io.redislock.reactor.internal.time.FailedFeatureRetryBackoff;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -81,7 +82,7 @@ final class RepointedAddressReconnector {
                 .flatMap(newConnection -> reachesAnotherNode(address, newConnection, oldConnection)
                         .doOnNext(another -> {
                     if (!another) {
-                        RedisEndpointConnector.closeConnection(newConnection);
+                        Sockets.closeConnection(newConnection);
                     } else if (master.replace(oldConnection, newConnection)) {
                         LOG.info("{} leads to another node now, and was connected to again", address);
                     }

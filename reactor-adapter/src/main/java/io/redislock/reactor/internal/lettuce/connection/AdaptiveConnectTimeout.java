@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
+import io.redislock.reactor.internal.lettuce.socket.ConnectFailures;
 import io.redislock.reactor.internal.time.Durations;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicBoolean;

@@ -2,6 +2,7 @@ package io.redislock.reactor.internal.lettuce.connection;
 
 import io.lettuce.core.RedisCommandExecutionException;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
+import io.redislock.reactor.internal.lettuce.socket.ConnectFailures;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.net.SocketAddress;
 import java.time.Duration;

@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
 import io.lettuce.core.api.StatefulRedisConnection;
+import io.redislock.reactor.internal.lettuce.socket.Sockets;
 import io.redislock.reactor.internal.operator.MonoDiscardOnCancel;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -78,7 +79,7 @@ public final class OverlappingAttempts {
                 if (tryDecide()) {
                     outcome.success(opened);
                 } else {
-                    RedisEndpointConnector.closeConnection(opened.get());
+                    Sockets.closeConnection(opened.get());
                 }
             });
         }
@@ -95,7 +96,7 @@ public final class OverlappingAttempts {
 
         @Override
         public void abandon(Timed<StatefulRedisConnection<String, String>> opened, ContextView context) {
-            RedisEndpointConnector.closeConnection(opened.get());
+            Sockets.closeConnection(opened.get());
         }
     }
 }

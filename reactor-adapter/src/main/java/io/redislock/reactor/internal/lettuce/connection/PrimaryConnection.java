@@ -10,6 +10,9 @@ import io.redislock.reactor.internal.lettuce.command.ErrorHint;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
 import io.redislock.reactor.internal.lettuce.loop.EventLoopWatchdog;
 import io.redislock.reactor.internal.lettuce.pubsub.PubSubFallbackWaiterNotifier;
+import io.redislock.reactor.internal.lettuce.socket.ConnectFailures;
+import io.redislock.reactor.internal.lettuce.socket.HiddenField;
+import io.redislock.reactor.internal.lettuce.socket.Sockets;
 import io.redislock.reactor.internal.overload.InFlightLimiter;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.StoreFailure;
@@ -355,7 +358,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
      * shut down either fails to connect, with errors in the log, or opens a connection that it does not close.
      */
     private boolean isOver() {
-        return closed || RedisEndpointConnector.isConnectionClosed(connection())
+        return closed || Sockets.isConnectionClosed(connection())
                 || reconnect != null && reconnect.clientShutDown().getAsBoolean();
     }
 
@@ -401,7 +404,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         StatefulRedisConnection<String, String> connection = old.outbox().connection();
         if (connection != null) {
             connection.removeListener(this);
-            RedisEndpointConnector.closeAbruptly(connection);
+            Sockets.closeAbruptly(connection);
         }
         old.outbox().giveUp();
         old.signalEnded();
@@ -524,8 +527,8 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
             session.signalEnded();
             Tracking told = tracking;
             return Mono.when(endOfWatch, told == null ? Mono.empty() : told.fallback().close(),
-                    last == null ? Mono.empty() : owesReplies ? RedisEndpointConnector.closeAbruptly(last)
-                            : RedisEndpointConnector.closeConnection(last));
+                    last == null ? Mono.empty() : owesReplies ? Sockets.closeAbruptly(last)
+                            : Sockets.closeConnection(last));
         }).doOnTerminate(() -> {
             sendParked(); // they fail
             holdBack.close();

@@ -13,6 +13,7 @@ import io.lettuce.core.protocol.CommandArgs;
 import io.lettuce.core.protocol.CommandType;
 import io.redislock.reactor.internal.lettuce.command.LettuceReactiveApiShim;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
+import io.redislock.reactor.internal.lettuce.socket.Sockets;
 import java.io.IOException;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -63,7 +64,7 @@ final class ServerProbe {
                 .takeUntilOther(broken.asMono())
                 .doFirst(() -> connection.addListener(onBreak))
                 .doFinally(end -> connection.removeListener(onBreak))
-                .switchIfEmpty(Mono.fromRunnable(() -> RedisEndpointConnector.closeConnection(connection)));
+                .switchIfEmpty(Mono.fromRunnable(() -> Sockets.closeConnection(connection)));
     }
 
     private static Mono<Boolean> askForRole(RedisReactiveCommands<String, String> redis) {

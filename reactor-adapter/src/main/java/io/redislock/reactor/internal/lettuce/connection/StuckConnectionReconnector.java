@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
 import io.redislock.reactor.internal.lettuce.loop.EventLoopWatchdog;
+import io.redislock.reactor.internal.lettuce.socket.ConnectFailures;
 import io.redislock.reactor.internal.store.OutageReporter;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;

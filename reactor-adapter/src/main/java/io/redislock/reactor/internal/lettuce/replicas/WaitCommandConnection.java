@@ -15,10 +15,11 @@ import io.netty.channel.Channel;
 import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.reactor.internal.lettuce.command.RedisErrorKind;
 import io.redislock.reactor.internal.lettuce.command.ReplyType;
-import io.redislock.reactor.internal.lettuce.connection.HiddenField;
 import io.redislock.reactor.internal.lettuce.connection.ReadErrorReporter;
 import io.redislock.reactor.internal.lettuce.connection.RedisEndpointConnector;
 import io.redislock.reactor.internal.lettuce.loop.EventLoopWatchdog;
+import io.redislock.reactor.internal.lettuce.socket.HiddenField;
+import io.redislock.reactor.internal.lettuce.socket.Sockets;
 import io.redislock.reactor.internal.store.StoreFailure;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -189,6 +190,6 @@ final class WaitCommandConnection implements RedisConnectionStateListener {
 
     /** Starts closing at once. The result of a second call completes without waiting for that to end. */
     Mono<Void> close() {
-        return open.getAndSet(false) ? RedisEndpointConnector.closeConnection(connection) : Mono.empty();
+        return open.getAndSet(false) ? Sockets.closeConnection(connection) : Mono.empty();
     }
 }

@@ -6,6 +6,7 @@ import io.lettuce.core.RedisURI;
 import io.lettuce.core.TimeoutOptions;
 import io.lettuce.core.api.StatefulRedisConnection;
 import io.redislock.reactor.ReactiveRedisLocks;
+import io.redislock.reactor.internal.lettuce.socket.Sockets;
 import io.redislock.reactor.support.LocksFixture;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;
@@ -45,7 +46,7 @@ class AbruptCloseTest {
             try {
                 StatefulRedisConnection<String, String> connection = client.connect();
 
-                RedisEndpointConnector.closeAbruptly(connection);
+                Sockets.closeAbruptly(connection);
 
                 assertThatThrownBy(() -> requests.get(Await.PATIENCE.toSeconds(), SECONDS))
                         .hasRootCauseInstanceOf(SocketException.class).hasMessageContaining("reset");

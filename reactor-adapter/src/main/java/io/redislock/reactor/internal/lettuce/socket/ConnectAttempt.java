@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.lettuce.connection;
+package io.redislock.reactor.internal.lettuce.socket;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.lettuce.core.AbstractRedisClient;
@@ -74,7 +74,7 @@ public final class ConnectAttempt<T> {
      *
      * @param address used only to compute the time limit
      */
-    static <T> Mono<T> connect(AbstractRedisClient client, RedisURI address,
+    public static <T> Mono<T> connect(AbstractRedisClient client, RedisURI address,
             Supplier<? extends CompletionStage<T>> connecting) {
         Duration limit = client.getOptions().getSocketOptions().getConnectTimeout().plus(address.getTimeout())
                 .plus(TIMEOUT_MARGIN);

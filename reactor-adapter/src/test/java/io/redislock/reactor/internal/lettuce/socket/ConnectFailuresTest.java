@@ -1,9 +1,10 @@
-package io.redislock.reactor.internal.lettuce.connection;
+package io.redislock.reactor.internal.lettuce.socket;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.lettuce.core.ClientOptions;
 import io.lettuce.core.RedisConnectionException;
+import io.redislock.reactor.internal.lettuce.connection.PrimaryConnection;
 import java.nio.channels.ClosedChannelException;
 import org.junit.jupiter.api.Test;
 import reactor.core.publisher.Mono;

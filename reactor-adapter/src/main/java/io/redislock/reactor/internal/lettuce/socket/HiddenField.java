@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.lettuce.connection;
+package io.redislock.reactor.internal.lettuce.socket;
 
 import io.lettuce.core.AbstractRedisClient;
 import io.lettuce.core.CommandListenerWriter;
@@ -79,7 +79,7 @@ public enum HiddenField {
     }
 
     /** Warns once for each client that this field is out of reach. */
-    void warnOnce(AbstractRedisClient client, String loss) {
+    public void warnOnce(AbstractRedisClient client, String loss) {
         if (warnedOf.add(client)) {
             LOG.warn("The locks cannot read {}.{} with this client or version of Lettuce. {}", type.getSimpleName(),
                     field, loss);

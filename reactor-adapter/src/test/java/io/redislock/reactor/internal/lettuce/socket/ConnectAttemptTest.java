@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.lettuce.connection;
+package io.redislock.reactor.internal.lettuce.socket;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -40,7 +40,7 @@ class ConnectAttemptTest {
             assertThat(asked).isDone();
             outcome.complete(late);
 
-            Await.until("it is closed", () -> RedisEndpointConnector.isConnectionClosed(late));
+            Await.until("it is closed", () -> Sockets.isConnectionClosed(late));
         }
     }
 

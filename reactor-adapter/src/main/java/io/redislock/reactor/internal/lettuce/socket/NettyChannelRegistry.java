@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.lettuce.connection;
+package io.redislock.reactor.internal.lettuce.socket;
 
 import io.lettuce.core.ConnectionBuilder;
 import io.lettuce.core.api.StatefulConnection;

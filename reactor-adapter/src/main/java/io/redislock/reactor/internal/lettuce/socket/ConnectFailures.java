@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.lettuce.connection;
+package io.redislock.reactor.internal.lettuce.socket;
 
 import io.lettuce.core.RedisBusyException;
 import io.lettuce.core.RedisCommandExecutionException;
@@ -65,7 +65,7 @@ public final class ConnectFailures {
                 .findFirst().orElse(null);
     }
 
-    static RedisConnectionException combine(List<Throwable> failures) {
+    public static RedisConnectionException combine(List<Throwable> failures) {
         RedisConnectionException all = new RedisConnectionException(
                 failures.stream().map(ConnectFailures::describe).distinct().collect(Collectors.joining("; ")));
         failures.forEach(all::addSuppressed);
@@ -77,34 +77,34 @@ public final class ConnectFailures {
         return describe(failure, reason);
     }
 
-    static String describe(Throwable failure, Throwable reason) {
+    public static String describe(Throwable failure, Throwable reason) {
         return messageOf(failure) + (messageOf(failure).contains(messageOf(reason)) ? "" : ": " + messageOf(reason));
     }
 
     /** Some failures of a socket, such as {@code ClosedChannelException}, have no message. */
-    static String messageOf(Throwable failure) {
+    public static String messageOf(Throwable failure) {
         return Objects.toString(failure.getMessage(), failure.toString());
     }
 
     /** A server's error reply if there is one, or else the root cause. */
-    static Throwable reasonOf(Throwable failure) {
+    public static Throwable reasonOf(Throwable failure) {
         return withCausesAndSuppressed(failure, MAX_DEPTH)
                 .filter(RedisCommandExecutionException.class::isInstance)
                 .findFirst().orElse(rootCauseOf(failure));
     }
 
-    static Throwable rootCauseOf(Throwable failure) {
+    public static Throwable rootCauseOf(Throwable failure) {
         Throwable cause = failure.getCause();
         return cause == null ? failure : rootCauseOf(cause);
     }
 
     /** A server that is only paused would cause these failures too. */
-    static boolean isServerUnresponsive(Throwable failure) {
+    public static boolean isServerUnresponsive(Throwable failure) {
         return isTimeout(failure) || withCausesAndSuppressed(failure, MAX_DEPTH)
                 .anyMatch(each -> each instanceof ConnectTimeoutException || each instanceof RedisBusyException);
     }
 
-    static boolean isTimeout(Throwable failure) {
+    public static boolean isTimeout(Throwable failure) {
         return withCausesAndSuppressed(failure, MAX_DEPTH)
                 .anyMatch(each -> each instanceof RedisCommandTimeoutException || each instanceof TimeoutException);
     }
