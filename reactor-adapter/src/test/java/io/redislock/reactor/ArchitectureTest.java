@@ -62,7 +62,9 @@ class ArchitectureTest {
                 + " overload store time",
         "lettuce.replicas,   lettuce.socket lettuce.connection lettuce.loop lettuce.command store operator time",
         "lettuce.cluster,    lettuce.socket lettuce.connection lettuce.pubsub lettuce.command store operator time",
-        "lettuce.connection, lettuce.socket lettuce.loop lettuce.pubsub lettuce.command overload store operator time",
+        "lettuce.connection, lettuce.sentinel lettuce.socket lettuce.loop lettuce.pubsub lettuce.command overload"
+                + " store operator time",
+        "lettuce.sentinel,   lettuce.socket lettuce.command operator time",
         "lettuce.socket,     lettuce.loop lettuce.command operator time",
         "lettuce.pubsub,     lettuce.command store time",
         "lettuce.loop,       time",

@@ -10,6 +10,7 @@ import io.lettuce.core.codec.StringCodec;
 import io.lettuce.core.output.StatusOutput;
 import io.lettuce.core.protocol.CommandArgs;
 import io.lettuce.core.protocol.CommandType;
+import io.redislock.reactor.internal.lettuce.sentinel.SentinelConnection;
 import io.redislock.reactor.internal.lettuce.socket.ConnectFailures;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;

@@ -1,7 +1,9 @@
 package io.redislock.reactor.internal.lettuce.connection;
 
 import io.lettuce.core.RedisURI;
-import io.redislock.reactor.internal.lettuce.connection.SentinelReport.Contact;
+import io.redislock.reactor.internal.lettuce.sentinel.SentinelReport;
+import io.redislock.reactor.internal.lettuce.sentinel.SentinelReport.Contact;
+import io.redislock.reactor.internal.lettuce.sentinel.SentinelVotes;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.util.ArrayList;
 import java.util.Collections;

@@ -7,7 +7,7 @@ import io.lettuce.core.tracing.MicrometerTracing;
 import io.micrometer.observation.Observation;
 import io.micrometer.observation.ObservationPredicate;
 import io.redislock.reactor.internal.lettuce.command.StoreCommand;
-import io.redislock.reactor.internal.lettuce.connection.UntracedSentinelCommand;
+import io.redislock.reactor.internal.lettuce.sentinel.UntracedSentinelCommand;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.lettuce.connection;
+package io.redislock.reactor.internal.lettuce.sentinel;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisCommandExecutionException;
@@ -16,19 +16,19 @@ import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /** Asks all Sentinels of a URI for their votes before a connection is opened, without waiting for those that hang. */
-record SentinelSurvey(RedisClient client, RedisURI uri, SentinelVotes votes) {
+public record SentinelSurvey(RedisClient client, RedisURI uri, SentinelVotes votes) {
 
     /** The extra time for slow Sentinels once enough have replied. */
     private static final Duration GRACE_PERIOD = Duration.ofMillis(250);
     /** How long the other Sentinels are awaited before a doubtful report counts as a reply. */
     private static final Duration WAIT_FOR_SECOND_OPINION = Duration.ofSeconds(2);
 
-    SentinelSurvey(RedisClient client, RedisURI uri) {
+    public SentinelSurvey(RedisClient client, RedisURI uri) {
         this(client, uri, new SentinelVotes(uri.getSentinels().size(), TimeSource.SYSTEM));
     }
 
     /** Emits the {@linkplain SentinelVotes#candidates primaries to try}, or fails if none is known. */
-    Mono<List<SentinelReport>> findCandidates(Duration timeout) {
+    public Mono<List<SentinelReport>> findCandidates(Duration timeout) {
         List<RedisURI> sentinels = uri.getSentinels();
         List<Throwable> failures = new CopyOnWriteArrayList<>();
         List<Mono<SentinelReport>> replies = Stream.concat(votes.winnersAmong(sentinels).stream(), sentinels.stream())

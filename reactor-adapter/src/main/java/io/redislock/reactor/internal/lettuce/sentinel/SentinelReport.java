@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.lettuce.connection;
+package io.redislock.reactor.internal.lettuce.sentinel;
 
 import java.time.Duration;
 import java.util.Map;
@@ -9,7 +9,7 @@ import java.util.Map;
  * @param replicas how many replicas it knows of, whether or not they still answer
  * @param peers how many other Sentinels it knows of, whether or not they still answer
  */
-record SentinelReport(String host, int port, long epoch, Contact contact, int replicas, int peers) {
+public record SentinelReport(String host, int port, long epoch, Contact contact, int replicas, int peers) {
 
     /** The Sentinel's own contact with that primary. */
     public enum Contact {
@@ -55,15 +55,15 @@ record SentinelReport(String host, int port, long epoch, Contact contact, int re
         return host + ":" + port;
     }
 
-    boolean hasAddressOf(SentinelReport other) {
+    public boolean hasAddressOf(SentinelReport other) {
         return port == other.port && host.equals(other.host);
     }
 
-    boolean agreesWith(SentinelReport other) {
+    public boolean agreesWith(SentinelReport other) {
         return epoch == other.epoch && hasAddressOf(other);
     }
 
-    boolean showsEpoch() {
+    public boolean showsEpoch() {
         return contact != Contact.HIDDEN;
     }
 

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.lettuce.connection;
+package io.redislock.reactor.internal.lettuce.sentinel;
 
 import io.lettuce.core.RedisURI;
 import io.redislock.reactor.internal.time.TimeSource;

@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.lettuce.connection;
+package io.redislock.reactor.internal.lettuce.sentinel;
 
 import io.lettuce.core.RedisChannelHandler;
 import io.lettuce.core.RedisClient;
@@ -30,7 +30,7 @@ import reactor.core.publisher.Mono;
  * connects as if to an ordinary Redis server, because Lettuce's {@code connectSentinel} methods log every failure. It
  * closes when the socket breaks, because Lettuce logs failed automatic reconnects.
  */
-final class SentinelConnection implements RedisConnectionStateListener {
+public final class SentinelConnection implements RedisConnectionStateListener {
 
     private final StatefulRedisConnection<String, String> connection;
     private final String primaryName;
@@ -95,7 +95,7 @@ final class SentinelConnection implements RedisConnectionStateListener {
     }
 
     /** Emits all addresses that the primary's host could resolve to, or nothing if the Sentinel names no primary. */
-    Mono<List<SocketAddress>> queryPrimaryAddresses() {
+    public Mono<List<SocketAddress>> queryPrimaryAddresses() {
         return queryAnnouncedAddress().flatMap(named ->
                 withTimeout(ConnectAttempt.runOnConnectThread(() -> resolveAddresses(named.host(), named.port()))));
     }

@@ -1,10 +1,10 @@
-package io.redislock.reactor.internal.lettuce.connection;
+package io.redislock.reactor.internal.lettuce.sentinel;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.sentinel.api.sync.RedisSentinelCommands;
-import io.redislock.reactor.internal.lettuce.connection.SentinelReport.Contact;
+import io.redislock.reactor.internal.lettuce.sentinel.SentinelReport.Contact;
 import io.redislock.reactor.support.Deployment;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.EmbeddedRedis;

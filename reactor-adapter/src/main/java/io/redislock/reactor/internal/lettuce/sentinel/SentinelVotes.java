@@ -1,9 +1,9 @@
-package io.redislock.reactor.internal.lettuce.connection;
+package io.redislock.reactor.internal.lettuce.sentinel;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.lettuce.core.RedisURI;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.lettuce.connection.SentinelReport.Contact;
+import io.redislock.reactor.internal.lettuce.sentinel.SentinelReport.Contact;
 import io.redislock.reactor.internal.lettuce.socket.Sockets;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
@@ -29,7 +29,7 @@ import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
  * <p>A single address may lead to another Sentinel with each connection. Once it has confirmed the primary, it is
  * therefore no majority against it, unless one connection shows a Sentinel giving up that primary, or failing over.
  */
-final class SentinelVotes {
+public final class SentinelVotes {
 
     /** Outlasts the spreading of a failover, and the last report of a Sentinel that has frozen. */
     private static final Duration TOLERATED_DISAGREEMENT = Duration.ofSeconds(10);
@@ -71,7 +71,7 @@ final class SentinelVotes {
         put(sentinel, report);
     }
 
-    synchronized void onConnected(SentinelReport candidate) {
+    public synchronized void onConnected(SentinelReport candidate) {
         lastPrimary = candidate;
         confirmed = false;
         reports.values().forEach(this::followEpoch);
@@ -86,7 +86,7 @@ final class SentinelVotes {
         }
     }
 
-    synchronized Optional<SentinelReport> lastPrimary() {
+    public synchronized Optional<SentinelReport> lastPrimary() {
         return Optional.ofNullable(lastPrimary);
     }
 
@@ -126,7 +126,7 @@ final class SentinelVotes {
     }
 
     /** If so, a failure to reach it may be this process's alone. */
-    synchronized boolean isLastPrimaryAndUp(SentinelReport candidate) {
+    public synchronized boolean isLastPrimaryAndUp(SentinelReport candidate) {
         return lastPrimary != null && candidate.hasAddressOf(lastPrimary)
                 && countVotes(report -> report.hasAddressOf(candidate) && report.contact() == Contact.UP) > 0;
     }
@@ -145,7 +145,7 @@ final class SentinelVotes {
      * Whether the report is a reason to leave the primary of an earlier one. Without a higher epoch, that takes a
      * majority of all Sentinels, so that an outage of some moves nothing.
      */
-    synchronized boolean overrules(SentinelReport report, SentinelReport earlier) {
+    public synchronized boolean overrules(SentinelReport report, SentinelReport earlier) {
         boolean hasMajority = votesForWorking(report) > Math.max(confirmed ? 1 : 0, sentinelCount / 2);
         return reports.values().stream().allMatch(other -> other.epoch() <= report.epoch())
                 && (report.epoch() > earlier.epoch() || hasMajority && !report.hasAddressOf(earlier));

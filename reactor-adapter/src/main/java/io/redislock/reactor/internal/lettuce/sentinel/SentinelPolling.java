@@ -1,4 +1,4 @@
-package io.redislock.reactor.internal.lettuce.connection;
+package io.redislock.reactor.internal.lettuce.sentinel;
 
 import io.lettuce.core.RedisClient;
 import io.lettuce.core.RedisURI;
@@ -27,7 +27,7 @@ import static io.redislock.reactor.internal.thread.AsyncLogger.LOG;
  * because the ACL rules that {@code docs/operating.md} recommends do not allow it. A Sentinel that does not answer is
  * retried without limit, because it may later be the only one to report a failover.
  */
-final class SentinelPolling {
+public final class SentinelPolling {
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
     private static final Duration SENTINEL_TIMEOUT = Duration.ofSeconds(5);
@@ -44,7 +44,7 @@ final class SentinelPolling {
     /** The most recent connection to each Sentinel, by the Sentinel's index in the URI. */
     private final Map<Integer, SentinelConnection> connections = new ConcurrentHashMap<>();
 
-    SentinelPolling(RedisClient client, RedisURI uri, SentinelVotes votes,
+    public SentinelPolling(RedisClient client, RedisURI uri, SentinelVotes votes,
             BiFunction<SentinelConnection, SentinelReport, Mono<?>> onReport) {
         this.client = client;
         this.uri = uri;
@@ -54,7 +54,7 @@ final class SentinelPolling {
     }
 
     /** Polls until the result is subscribed to, or the client is shut down. */
-    Mono<Void> start(Runnable onEnd) {
+    public Mono<Void> start(Runnable onEnd) {
         Disposable polling = Flux.range(0, uri.getSentinels().size())
                 .flatMap(index -> new Poller(index).pollUntilShutdown(), Integer.MAX_VALUE)
                 .doFinally(end -> onEnd.run())
