@@ -17,7 +17,9 @@ import reactor.util.context.ContextView;
  *     transactions read it.
  * <li>{@code EnclosingRequest.Provider} is set by the starter for each WebFlux request.
  * <li>{@code WorkKind.FINITE_STREAM} is set by the starter for a cron job.
- * <li>{@code SingleResult} is set by the starter for a suspending {@code @Locked} function.
+ * <li>{@code NextCall} is set by the starter, with what it knows about one call.
+ * <li>{@code DrainHold} is set by the starter for the calls that claim a cron job's tick.
+ * <li>{@code Drain.STOPPING_FOR} is set by the starter for {@code close()}.
  * <li>{@link WorkTracker} is set by the starter for a transaction or a suspending {@code @Locked} function.
  * <li>{@code UsingWhenLocksToRelease} is set by {@code RedisLock.usingWhen} for its acquisition. It records each
  *     acquired lock, so that one that an operator such as {@code filter} discards is released too.
