@@ -110,8 +110,17 @@ public final class LeaderFinder implements BeanPostProcessor {
 
     private List<Method> methodsOf(Class<?> beanClass) {
         return methodsByClass.computeIfAbsent(beanClass, type -> MethodReflection.allMethodsInHierarchy(type).stream()
-                .filter(method -> method.isAnnotationPresent(Leader.class))
+                .filter(LeaderFinder::isAnnotated)
                 .filter(method -> !MethodReflection.isCompilerGenerated(method))
                 .map(method -> LockedAnnotationDeclaration.findMostSpecificMethod(method, type)).distinct().toList());
+    }
+
+    /** Spring accepts a bean whose annotations name a missing class, and ignores all annotations of that method. */
+    private static boolean isAnnotated(Method method) {
+        try {
+            return method.isAnnotationPresent(Leader.class);
+        } catch (LinkageError unreadable) {
+            return false;
+        }
     }
 }
