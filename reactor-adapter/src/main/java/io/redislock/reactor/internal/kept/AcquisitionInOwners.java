@@ -23,8 +23,9 @@ import reactor.util.context.ContextView;
 import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
 
 /**
- * A call inside transactions or a request. It takes a turn at each owner that matters for its key, from the innermost
- * outwards, until it finds a lease to join. If it ends without a handle, in any way, it gives all its turns back.
+ * A call inside transactions or a request. It looks for a kept lease to join, from the innermost owner outwards. It
+ * takes a turn at each owner that keeps its key, or is going to. If it ends without a handle, in any way, it gives all
+ * its turns back.
  */
 public final class AcquisitionInOwners implements Disposable {
 
@@ -94,7 +95,7 @@ public final class AcquisitionInOwners implements Disposable {
         return owners.stream().anyMatch(owner -> owner.find(issuer, key, false) != null);
     }
 
-    /** Never cancel the result, but dispose of this object, and cancel the engine's waiter. */
+    /** Never cancel the result. To abort the call, dispose of this object and cancel the engine's waiter. */
     public Mono<KeepableLock> acquire(Engine engine) {
         return acquireFrom(0, engine, engine.time.startCountdown(WaitBudget.totalWait(call.options())))
                 .switchIfEmpty(Mono.fromRunnable(() -> onBusy(true)))
@@ -103,7 +104,7 @@ public final class AcquisitionInOwners implements Disposable {
                 .doOnError(failure -> dispose());
     }
 
-    /** Returns whether the call's own thread has kept it out. */
+    /** Returns whether the key was busy because a transaction on the caller's own thread keeps it. */
     private boolean onBusy(boolean skipped) {
         dispose();
         boolean keptOut = isKeptByAny(unaware, call.issuer(), call.key());
@@ -144,7 +145,7 @@ public final class AcquisitionInOwners implements Disposable {
             return Mono.just(false);
         }
         engine.onWait.run();
-        // The hop keeps each call off the stack of the previous one's release.
+        // Switch threads, so that a call does not run on the stack of the previous call's release.
         return turn.admitted.asMono().or(engine.time.delay(wait).map(over -> false))
                 .delayUntil(admitted -> engine.time.delayThenLeaveTimerThread(Duration.ZERO));
     }

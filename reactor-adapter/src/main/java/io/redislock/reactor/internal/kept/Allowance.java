@@ -7,14 +7,17 @@ import java.time.Duration;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
-/** How long an owner may keep a lease, counted from when it has begun to. A transaction has one for all its keys. */
+/**
+ * How long an owner may keep a lease, counted from when it takes the lease on. All keys of a transaction share one
+ * allowance.
+ */
 final class Allowance {
 
     @GuardedBy("this")
     private Duration longest;
     @GuardedBy("this")
     private @Nullable Supplier<Duration> clock;
-    /** The length of all pauses, including what is still to come of the last. */
+    /** The total length of all pauses, including the remainder of the current one. */
     @GuardedBy("this")
     private Duration paused = Duration.ZERO;
     @GuardedBy("this")
@@ -28,7 +31,7 @@ final class Allowance {
         longest = Durations.max(longest, wanted);
     }
 
-    /** The time from now on does not count. Pauses that overlap do not add up. */
+    /** Stops the countdowns for the given time, starting now. Pauses that overlap do not add up. */
     synchronized void pauseFor(Duration length, TimeSource time) {
         Duration now = now(time);
         Duration start = Durations.max(now, pausedUntil);

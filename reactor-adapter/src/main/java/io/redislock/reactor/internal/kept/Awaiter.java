@@ -14,11 +14,13 @@ import reactor.core.CoreSubscriber;
 import reactor.util.context.ContextView;
 
 /**
- * Tells whether an owner waits for a call, or has only started it as a job. A job must not join the owner's lease.
+ * Tells whether an owner waits for a call, or has only started it in the background, as a <i>job</i>. A job must not
+ * join the owner's lease.
  *
- * <p>The last subscriber of the call shows a job that was started with {@code subscribe()}. A response takes any other
- * call with its context for its own. A blocking transaction has no context, and must be seen to wait, because a job
- * would read what it has yet to commit. The stack shows that, so ask on the subscribing thread.
+ * <p>A job that was started with {@code subscribe()} is recognized by the last subscriber in its chain. A response
+ * assumes that it waits for any other call that has its Reactor context. A blocking transaction has no such context. It
+ * needs evidence that its thread waits, because a job could not see its uncommitted writes. That evidence is on the
+ * call stack, so use this class on the subscribing thread.
  */
 public final class Awaiter {
 
@@ -26,7 +28,10 @@ public final class Awaiter {
     public interface Coroutine {
     }
 
-    /** What the current thread is known to wait for. A shared pipeline is no chain: it outlasts its caller. */
+    /**
+     * What the current thread is known to wait for. Behind {@code cache()} or {@code share()}, the pipeline can outlive
+     * the caller's {@code block()}, so it does not count as {@code WHOLE_CHAIN}.
+     */
     public enum ThreadWait { NOTHING, CALL, WHOLE_CHAIN }
 
     private static final String REACTOR = "reactor.core.publisher.";
@@ -43,7 +48,9 @@ public final class Awaiter {
         this.last = CallerLookup.findLast(acquisition, subscriber);
     }
 
-    /** Returns what the keys of one call, or the bare handles of one chain, have in common. */
+    /**
+     * Identifies the caller: by its scope for a call with work, and by the last subscriber for a chain of bare handles.
+     */
     public @Nullable Object identity() {
         Object scope = CallContext.of(context).acquiringScope();
         return scope != null || CallContext.isForPipeline(context) ? scope : last;
@@ -53,7 +60,10 @@ public final class Awaiter {
         return SubscriberChain.isJob(last);
     }
 
-    /** The body may have been given the handler's context too, but then its last subscriber has the response's. */
+    /**
+     * Whether the call is a job, such as one that the handler has started. The response's body may carry the handler's
+     * context too, so the context of the last subscriber decides where possible.
+     */
     boolean isJobOf(KeptKey ofResponse) {
         ContextView end = last instanceof CoreSubscriber<?> known
                 && known.currentContext().hasKey(EnclosingRequest.Provider.class) ? known.currentContext() : context;
@@ -66,7 +76,11 @@ public final class Awaiter {
                 ? ThreadWait.CALL : StackWalker.getInstance().walk(this::findBlock);
     }
 
-    /** Other code than operators may lie in between, as in {@code Mono.create}, but may also wake another pipeline. */
+    /**
+     * Looks for a {@code block()} on the stack. Usually only operators lie in between. Other code, as in
+     * {@code Mono.create}, may be starting an unrelated pipeline, so it is accepted only if the call's own chain ends
+     * in a blocking subscriber.
+     */
     private ThreadWait findBlock(Stream<StackFrame> frames) {
         boolean endsInBlock = last.getClass().getName().startsWith(REACTOR + "Blocking");
         boolean direct = true;

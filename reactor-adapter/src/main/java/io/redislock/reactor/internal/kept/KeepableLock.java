@@ -24,7 +24,7 @@ public interface KeepableLock extends UndecoratedGrantedLock {
     /** Returns how much longer this handle's call may hold the lease. */
     Duration timeLeftOfCall();
 
-    /** Limits the lease until the result is disposed of. */
+    /** Applies a limit on the lease's hold time, until the result is disposed of. */
     Disposable addLimit(HoldLimit limit);
 
     /** Gives a later call a handle with its own terms. Is empty if this handle has been released. */

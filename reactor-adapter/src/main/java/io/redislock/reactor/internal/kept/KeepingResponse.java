@@ -7,7 +7,10 @@ public interface KeepingResponse {
 
     LeaseOwner locks();
 
-    /** Says that the handler has returned a body with a single value, which is work until the response has that. */
+    /**
+     * Reports that the handler has returned a single-value body. That body counts as running work until the response
+     * has its value.
+     */
     void onSingleBody(EnclosingWork handler);
 
     void abort(Throwable loss);

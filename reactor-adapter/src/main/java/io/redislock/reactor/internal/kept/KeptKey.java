@@ -30,7 +30,7 @@ final class KeptKey {
     private record Kept(KeepableLock lock, WorkScope scope, Disposable activity, Disposable limit) {
     }
 
-    /** A revocation prevents the commit, so the end of the transaction is the end of its writes. */
+    /** A revocation prevents the commit, so no write can follow once the transaction has ended. */
     private static final ActivityAwaitedAfterCancel OPEN_TRANSACTION = new ActivityAwaitedAfterCancel() {
         @Override
         public boolean wasToldToStop() {
@@ -70,7 +70,10 @@ final class KeptKey {
         return tentative;
     }
 
-    /** A transaction's read lock cannot be upgraded, so it yields as it would have without the transaction. */
+    /**
+     * Whether the owner gives up its lease for a call that cannot join it. It does so for a tentative lease, and for a
+     * transaction's read lock. A read lock cannot be upgraded, and would have been released without the transaction.
+     */
     boolean yieldsToCallThatNeedsMore() {
         KeepableLock lease = lease();
         return tentative || (response == null && lease != null && lease.options().isReadLock());
@@ -89,7 +92,7 @@ final class KeptKey {
         if (keep(lock, turn -> false)) {
             Turn turn = new Turn(this, lock.options().isReadLock(), false);
             if (returnedBy != null) {
-                turn.stopMinimumHold(); // The body belongs to the call, whose hold bars only others.
+                turn.stopMinimumHold(); // The body is part of the call, so it need not wait out the minimum hold.
             }
             synchronized (this) {
                 running.add(turn);
@@ -98,7 +101,7 @@ final class KeptKey {
         }
     }
 
-    /** @param shared chooses the call's turns that last until this owner ends */
+    /** @param shared selects which of the call's turns stay taken until this owner ends */
     boolean keep(KeepableLock lock, Predicate<Turn> shared) {
         KeepableLock joined;
         synchronized (this) {
@@ -119,7 +122,10 @@ final class KeptKey {
         return true;
     }
 
-    /** A transaction's lease stays here after the loss, to prevent a commit. Its key expires, in case one was sent. */
+    /**
+     * Reaching the limit usually counts as a loss. A transaction keeps the lost lease, so that its commit is vetoed.
+     * The key is left to expire, in case the commit has already been sent.
+     */
     private HoldLimit newLimit(Supplier<Duration> countdown) {
         return new HoldLimit() {
             @Override

@@ -42,7 +42,7 @@ public final class LeaseOwner {
         this.response = response;
     }
 
-    /** @param timeout what is left of the one that the transaction declares, or zero */
+    /** @param timeout what is left of the transaction's timeout, or zero if it declares none */
     public static LeaseOwner ofTransaction(Duration timeout) {
         LeaseOwner owner = new LeaseOwner(null);
         owner.ofTransaction.raiseTo(timeout);
@@ -53,7 +53,10 @@ public final class LeaseOwner {
         return EnclosingRequest.of(context) instanceof KeepingResponse response ? response.locks() : null;
     }
 
-    /** Returns {@code null} once the owner has ended, or if it has no lease for the key and is not to get one. */
+    /**
+     * Returns the key's entry if it has a lease. With {@code add}, it also returns an entry without a lease, and
+     * creates one unless the owner has ended.
+     */
     synchronized @Nullable KeptKey find(Object issuer, LockKey key, boolean add) {
         Id id = new Id(issuer, key);
         KeptKey found = add && !ended ? keys.computeIfAbsent(id, absent -> newKey()) : keys.get(id);
@@ -97,8 +100,8 @@ public final class LeaseOwner {
     }
 
     /**
-     * Gives up all tentative leases until the result is disposed of. The call may be waiting for one of them, or for a
-     * holder that is.
+     * Gives up all tentative leases, and keeps no new ones until the result is disposed of. The waiting call may need
+     * one of those keys, or be waiting for a holder that needs one.
      */
     public Disposable onCallWaiting() {
         waitingCalls.incrementAndGet();
@@ -137,8 +140,8 @@ public final class LeaseOwner {
     }
 
     /**
-     * The releases begin at the subscription, which must follow, and go on after a cancel. The result completes when
-     * they are answered, or fails with a loss.
+     * The caller must subscribe to the result, which starts the releases. A cancel does not stop them. The result
+     * completes when they are answered, or fails if a lease was lost.
      */
     public Mono<Void> release() {
         return release(key -> true);

@@ -5,15 +5,18 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 import reactor.util.context.ContextView;
 
-/** Tells the engine about the transactions around a call. Call it on the subscribing thread, which may have one. */
+/**
+ * Tells the engine about the transactions around a call. Call it on the subscribing thread, because a blocking
+ * transaction is bound to its thread.
+ */
 public interface TransactionFinder {
 
     /**
      * The owners around one call, innermost first.
      *
      * @param firstKeeps whether the first is to keep the call's lease. The call may only join the leases of the others.
-     * @param awaited whether the owners are known to wait for the call. If not, it joins none of their leases, because
-     *     it may be a job that would read what they have yet to commit.
+     * @param awaited whether the owners are known to wait for the call. If not, the call joins none of their leases,
+     *     because it may be a background job that cannot see their uncommitted writes.
      */
     record Owners(List<LeaseOwner> all, boolean firstKeeps, boolean awaited) {
 
@@ -24,13 +27,16 @@ public interface TransactionFinder {
     default void beforeAcquisition(ContextView context, LockOptions options) {
     }
 
-    /** Whether a transaction around the call keeps a lease. The drain waits for that, and so admits the call. */
+    /**
+     * Whether a transaction around the call keeps a lease. The drain waits for such a transaction, and therefore admits
+     * its calls.
+     */
     default boolean keepsLease(ContextView context, @Nullable Object subscriber) {
         return false;
     }
 
     /**
-     * @param subscriber that of the acquisition
+     * @param subscriber the acquisition's subscriber
      * @throws IllegalStateException if no lock may be acquired in the transaction
      */
     default Owners findAround(ContextView context, Object subscriber, String key, LockOptions options) {

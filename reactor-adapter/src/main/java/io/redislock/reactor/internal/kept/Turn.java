@@ -33,7 +33,10 @@ public final class Turn implements Disposable {
         return handles.getAndUpdate(count -> count == 0 ? 0 : count + 1) > 0;
     }
 
-    /** The lease is kept only from now on, because a call for several keys must be able to give one back. */
+    /**
+     * Lets the owner keep the lease once the call uses it. Until then, a call for several keys must be able to release
+     * one key if it cannot get the others.
+     */
     public void onUsed(KeepableLock lock) {
         if (keeps) {
             key.keep(lock, other -> other != this);

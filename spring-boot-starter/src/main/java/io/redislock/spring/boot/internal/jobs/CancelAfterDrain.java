@@ -13,8 +13,9 @@ import reactor.core.publisher.Mono;
 import static io.redislock.spring.boot.internal.Findings.LOG;
 
 /**
- * Lets the drain cover a job in any scope. Spring cancels a singleton's runs after it has stopped all beans, but those
- * of other beans as soon as the context begins to close. This operator delays such a cancel until the same moment.
+ * Lets a running job finish during the drain, whatever the scope of its bean. Spring cancels a singleton's runs after
+ * it has stopped all beans, but those of other beans as soon as the context begins to close. This operator delays that
+ * early cancel until all beans have stopped.
  */
 final class CancelAfterDrain extends FluxOperator<Object, Object> {
 

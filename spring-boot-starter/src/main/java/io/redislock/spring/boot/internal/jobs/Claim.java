@@ -22,8 +22,8 @@ import reactor.util.context.Context;
  * {@code take}, which holds no lease and so shows in no meter.
  *
  * <p>The claim is <i>provisional</i> while its keys expire within {@link #LEASE}, and <i>final</i> if they last longer.
- * Other releases read it in the same way, so the lease must not grow. It has room for only one slow round trip, which
- * is why both keys are renewed at the same time.
+ * Other versions of the library apply the same test, so {@code LEASE} must not be raised. It allows for only one slow
+ * round trip, so both keys are renewed concurrently.
  *
  * <p>Operations run one after another, and are never cancelled, because a renewal that came late would shorten a final
  * claim. An operation that fails may still have changed a key. Each attempt to take the claim therefore releases the
@@ -40,7 +40,10 @@ final class Claim {
 
     static final Duration LEASE = Duration.ofSeconds(3);
     static final Duration RENEWAL_INTERVAL = Duration.ofMillis(500);
-    /** A loser that looked sooner would find the claim provisional, and compete for Redis with the winners. */
+    /**
+     * How long a loser waits before it reads the claim. An earlier read would find the claim still provisional, and add
+     * load on Redis while the winners need it.
+     */
     private static final Duration WINNERS_USUAL_TIME = Duration.ofMillis(200);
 
     private final TimeSource time;
@@ -79,7 +82,7 @@ final class Claim {
                 : time.delayThenLeaveTimerThread(WINNERS_USUAL_TIME).then(read())));
     }
 
-    /** Gives up this instance's own claim first. */
+    /** Reads the claim's status, after releasing any provisional claim of this instance. */
     Mono<Status> look() {
         return inTurn(() -> releaseTaken().then(read()));
     }
@@ -90,7 +93,7 @@ final class Claim {
     }
 
     /**
-     * Emits whether the claim is now final, and this instance's for good.
+     * Emits true if this call has made the claim final and {@code keep} has agreed. The claim is then never released.
      *
      * @param keep asked once Redis has made the claim final, and before any other operation runs
      */
@@ -101,7 +104,7 @@ final class Claim {
         }));
     }
 
-    /** Ignores a failure, after which a provisional claim expires. */
+    /** A failed release is ignored, because a provisional claim expires by itself. */
     Mono<Void> release() {
         return inTurn(this::releaseTaken).onErrorComplete();
     }
@@ -147,7 +150,7 @@ final class Claim {
                         .reduce(true, Boolean::logicalAnd));
     }
 
-    /** Usually the winner has this claimant's name, and one command tells all. */
+    /** The winner usually has the same claimant name, so reading the claimant's key is usually enough. */
     private Mono<Status> read() {
         Mono<Status> byCron = statusOf(keys.ofCron)
                 .delayUntil(status -> status == Status.FINAL ? readOtherClaimant() : Mono.empty());
@@ -164,14 +167,17 @@ final class Claim {
                 .anyMatch(holder -> holder.remaining().map(left -> left.compareTo(LEASE) > 0).orElse(true));
     }
 
-    /** The value of a claim in format 4 has no name. */
+    /** A claim that was stored in format 4 does not name its claimant. */
     private Mono<String> readOtherClaimant() {
         return locks.query(keys.ofCron).filter(text -> text.contains(" "))
                 .map(text -> text.substring(text.indexOf(' ') + 1)).filter(name -> !name.equals(claimant))
                 .doOnNext(name -> otherClaimant = name).onErrorComplete();
     }
 
-    /** The last operator restores the thread-locals of each subscriber. */
+    /**
+     * Runs the operation after the previous one. The final {@code contextWrite} restores each subscriber's
+     * thread-locals.
+     */
     private synchronized <T> Mono<T> inTurn(Supplier<Mono<T>> operation) {
         Mono<T> next = lastOperation.onErrorComplete().then(Mono.defer(operation))
                 .contextWrite(ofSubscriber -> CallingThread.markAsAwaited(context)).cache();

@@ -33,14 +33,16 @@ import reactor.util.context.ContextView;
  * not which tick it was for.
  *
  * <p>Spring does not say which tick a trigger is for, so that is computed from the cron and the scheduler's clock. If
- * the scheduler really uses another zone, many triggers can name the same old tick, which is then <i>stuck</i>.
+ * the scheduler uses another time zone than its clock reports, many triggers can map to the same old tick, which is
+ * then <i>stuck</i>.
  *
- * <p>Both keys of the claim contain the tick. One also has a hash of the cron's text, and the other the names of the
- * application and the method, so a deployment may change either. The keys' names are stored data.
+ * <p>Both keys of the claim contain the tick. One key also contains a hash of the cron expression, and the other the
+ * names of the application and the method. If a deployment changes the cron or the names, old and new instances thus
+ * still share one key. The keys' names are stored data.
  */
 public final class CronTicks {
 
-    /** What the job's lock is taken with at present. */
+    /** The current settings of the job's lock. */
     public record Terms(ReactiveRedisLocks locks, List<String> keys, LockOptions options) {
     }
 
@@ -50,7 +52,9 @@ public final class CronTicks {
      */
     private static final Duration EARLIEST = Duration.ofMinutes(1);
     private static final int EARLY_PART_OF_PERIOD = 10;
-    /** Two are no proof: a late trigger can count for the next tick, whose own trigger then follows. */
+    /**
+     * Two triggers for one tick can be normal: a late trigger may count for the next tick, whose own trigger follows.
+     */
     private static final int TRIGGERS_OF_A_STUCK_TICK = 3;
     private static final TimeSource TIME = TimeSource.SYSTEM;
 
@@ -90,7 +94,10 @@ public final class CronTicks {
         return keys.stream().sorted().collect(Collectors.joining(",")) + ":tick:" + job + ":";
     }
 
-    /** Call this once the scheduler has the bean. By then it has called the method, unless that suspends. */
+    /**
+     * Call this once the scheduler has the bean. By then the scheduler has called the method, unless it is a suspending
+     * function.
+     */
     public void requireCallByScheduler(Findings findings) {
         if (!calledByScheduler && !KotlinDetector.isSuspendingFunction(method)) {
             findings.report(Mistake.REPEATED_JOB, "a further proxy around the bean defers the scheduler's call, so the "
@@ -99,7 +106,7 @@ public final class CronTicks {
         }
     }
 
-    /** Returns a publisher to which each subscription is a trigger. */
+    /** Returns a publisher that treats each subscription as one trigger. */
     Flux<Object> trigger(Mono<Terms> terms, Function<Tick, Flux<Object>> job) {
         calledByScheduler = true;
         return Flux.deferContextual(context -> terms.flatMapMany(present -> runTick(present, job, context)));

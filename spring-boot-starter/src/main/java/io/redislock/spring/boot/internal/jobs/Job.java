@@ -19,7 +19,7 @@ import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
 /**
  * A locked method as a job, with the checks for options that make it run more or less often than intended.
  *
- * @param keys those that do not depend on arguments, as they were at startup
+ * @param keys the lock keys that do not depend on arguments, as resolved at startup
  * @param mayBeEmpty whether the return type allows a run to be skipped
  */
 public record Job(Method method, Locked locked, JobSchedule schedule, List<String> keys, LockOptions options,
@@ -33,7 +33,10 @@ public record Job(Method method, Locked locked, JobSchedule schedule, List<Strin
         return Durations.max(options.holdAtLeast(), options.holdAfter());
     }
 
-    /** Whether the options ask for one run for each tick. That also takes {@link JobSchedule#hasOnlyCrons}. */
+    /**
+     * Whether the options ask for one run for each tick. The job claims ticks only if {@link JobSchedule#hasOnlyCrons}
+     * is true as well.
+     */
     boolean wantsTicks() {
         return (locked.atLeast() + locked.holdAfter()).isEmpty() && !sharesItsLock() && mayBeEmpty
                 && !findings.isSuppressed(Mistake.REPEATED_JOB);
@@ -96,7 +99,10 @@ public record Job(Method method, Locked locked, JobSchedule schedule, List<Strin
         }
     }
 
-    /** Whether the other job's minimum hold on a common key outlasts a trigger of this job and its wait. */
+    /**
+     * Whether this job may skip a run because the other job's minimum hold still blocks a common key when this job's
+     * wait ends.
+     */
     boolean isSkippedBy(Job other) {
         Duration uncovered = other.minimumHold().minus(options.waitAtMost().orElse(other.minimumHold()));
         return locked.skipIfBusy() && !(sharesItsLock() && other.sharesItsLock())
@@ -106,7 +112,7 @@ public record Job(Method method, Locked locked, JobSchedule schedule, List<Strin
     /**
      * Finds a retry annotation on a method that has {@code skipIfBusy} and a minimum hold. The annotation of
      * spring-retry is harmless: it retries only thrown exceptions, and a locked method fails through its publisher. The
-     * others treat a suspending function in that way, and so never retry it.
+     * other retry annotations are harmless on a suspending function, where they too retry only thrown exceptions.
      *
      * <p>This runs for each class, because a subclass that shares the method may add the retry annotation.
      */

@@ -22,10 +22,12 @@ import org.springframework.scheduling.config.TaskSchedulerRouter;
 import org.springframework.util.ClassUtils;
 
 /**
- * What jobs need from their application. Placeholders and clocks come from where Spring's scheduler takes them.
+ * What jobs need from their application. It resolves placeholders and finds clocks in the same way as Spring's
+ * scheduler.
  *
- * <p>Only a {@link SchedulingConfigurer} learns which scheduler Spring uses. But a bean of that type would change the
- * application's conditions and injections, so ours exists only for the moment in which Spring asks for it.
+ * <p>Only a {@link SchedulingConfigurer} learns which scheduler Spring uses. A permanent bean of that type would affect
+ * the application's conditional beans and autowiring. Ours is therefore registered just before Spring looks for it, and
+ * removes itself when it is called.
  */
 public final class JobEnvironment implements ApplicationListener<ContextRefreshedEvent>, Ordered {
 
@@ -79,7 +81,7 @@ public final class JobEnvironment implements ApplicationListener<ContextRefreshe
                 : Objects.requireNonNullElse(own.getBeanFactory().resolveEmbeddedValue(text), ""));
     }
 
-    /** Call this only for a trigger. Before that, a configurer may still replace the scheduler. */
+    /** Call this only once the job has been triggered. Until then, a configurer may still replace the scheduler. */
     Clock clockOf(String schedulerQualifier) {
         Clock clock = clocksByQualifier.get(schedulerQualifier);
         if (clock == null) {
@@ -99,7 +101,7 @@ public final class JobEnvironment implements ApplicationListener<ContextRefreshe
         return Objects.requireNonNullElseGet(scheduler == null ? null : scheduler.getClock(), Clock::systemDefaultZone);
     }
 
-    /** An application without a name goes by its package, which still tells it from another with the same job. */
+    /** Falls back to the main package, so that two unnamed applications with the same job can still be told apart. */
     String applicationName() {
         return environment.getProperty("spring.application.name", mainPackage);
     }
@@ -137,7 +139,10 @@ public final class JobEnvironment implements ApplicationListener<ContextRefreshe
         }
     }
 
-    /** Spring's own router does not pass on {@code getClock}. This one chooses alike, and schedules nothing. */
+    /**
+     * Spring's own router does not pass on {@code getClock}. This subclass only finds the scheduler that Spring's
+     * router would choose.
+     */
     private static final class Router extends TaskSchedulerRouter {
 
         TaskScheduler findTarget(BeanFactory beans, String qualifier) {

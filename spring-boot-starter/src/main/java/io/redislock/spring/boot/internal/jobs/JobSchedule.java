@@ -40,9 +40,12 @@ public final class JobSchedule {
     private final List<Duration> rates = new ArrayList<>();
     /** Whether a trigger counts from the application's start or from the last run, and so can come at any time. */
     private boolean drifts;
-    /** Whether a trigger is a SpEL expression, which may disable it, or has a mistake that Spring reports itself. */
+    /**
+     * Whether a trigger could not be parsed. It is either SpEL, which may disable the trigger, or a mistake that Spring
+     * will report.
+     */
     private boolean unreadable;
-    /** Whether a cron is a SpEL expression that shows no way to disable it. */
+    /** Whether a cron is a SpEL expression that does not mention the disabled value, and so is assumed to be active. */
     private boolean computesCron;
     /** Whether a cron is a SpEL expression that chooses between a schedule and none. */
     private boolean maySwitchCronOn;
@@ -52,7 +55,7 @@ public final class JobSchedule {
         this(method, placeholders, qualifier -> Clock.systemDefaultZone());
     }
 
-    /** @param clocks finds the clock of the scheduler with a qualifier, and is not asked until a tick is computed */
+    /** @param clocks maps a scheduler's qualifier to its clock. It is not called until a tick is computed. */
     JobSchedule(Method method, UnaryOperator<String> placeholders, Function<String, Clock> clocks) {
         for (Scheduled trigger : getMergedRepeatableAnnotations(method, Scheduled.class, Schedules.class)) {
             try {
@@ -117,7 +120,7 @@ public final class JobSchedule {
         return Integer.toHexString(cronsAsWritten.stream().sorted().toList().hashCode());
     }
 
-    /** The time for the scheduler of the first cron. */
+    /** The current time on the clock of the first cron's scheduler. */
     Instant now() {
         return crons.get(0).clock.get().instant();
     }
@@ -127,7 +130,10 @@ public final class JobSchedule {
                 .map(ZonedDateTime::toInstant).min(Comparator.naturalOrder()).orElse(null);
     }
 
-    /** Returns the last tick up to that time. A cron tells only the next, so this searches ever further back. */
+    /**
+     * Returns the last tick up to that time. {@code CronExpression} only finds the next tick, so this looks back in
+     * doubling steps, and then bisects.
+     */
     @Nullable Instant tickUpTo(Instant time) {
         Instant tick = null;
         long seconds = 1;
@@ -181,7 +187,7 @@ public final class JobSchedule {
             return ownZone == null ? clock.get().getZone() : ownZone;
         }
 
-        /** Leaps over runs that are too early to matter, or those of a frequent cron would use up the sample. */
+        /** Skips the runs that cannot give a shorter gap. Otherwise a frequent cron would use up the sample. */
         Optional<Duration> shortestGapTo(Cron other, Duration limit, int headStartNanos) {
             Duration shortest = null;
             Instant run = next(SAMPLE_START);

@@ -12,9 +12,9 @@ import reactor.util.context.ContextView;
 /**
  * A call of a locked method by Spring's scheduler, which subscribes to its result for each trigger.
  *
- * <p>A trigger's {@link Tick} encloses all advice, and reaches the lock in the Reactor context. Advice may drop that
- * context. The work would then run without making its claim final, and each instance would repeat it. As a fallback,
- * the lock therefore finds the latest tick through an attribute of the invocation.
+ * <p>A trigger's {@link Tick} encloses all advice, and is passed down to the locking code in the Reactor context.
+ * Advice may drop that context. The work would then run without making its claim final, and each instance would repeat
+ * it. As a fallback, the lock therefore finds the latest tick through an attribute of the invocation.
  */
 public final class SchedulerCall {
 
@@ -37,7 +37,7 @@ public final class SchedulerCall {
         return recognized;
     }
 
-    /** Returns the tick for which the call has reached its lock, if there is one. */
+    /** Returns the tick that this call is running for, or {@code null} if there is none. */
     public static @Nullable Tick findTick(ProxyMethodInvocation call, Method method, ContextView context) {
         return context.hasKey(new TickOf(method)) ? context.get(new TickOf(method))
                 : call.getUserAttribute(ATTRIBUTE) instanceof SchedulerCall scheduled ? scheduled.latest : null;

@@ -24,7 +24,10 @@ public final class SchedulerStack {
     private SchedulerStack() {
     }
 
-    /** Lets Spring call a job, as it does when it registers one. Without a scheduler, the job is never triggered. */
+    /**
+     * Tests whether the stack check works with this version of Spring. It registers a dummy job, which makes Spring
+     * call the method once. The dummy has no scheduler, and so is never triggered.
+     */
     public static boolean recognizesScheduler() {
         var job = new Object() {
             private boolean recognized;
@@ -50,8 +53,8 @@ public final class SchedulerStack {
     }
 
     /**
-     * Whether the scheduler has called this method, and not another job that calls it. Further proxies and their advice
-     * may lie in between, but no implementation of a method with this name.
+     * Whether the scheduler has called this method, and not another job that calls it. The stack may contain further
+     * proxies and their advice, but a frame with the job's method name must be a proxy's.
      */
     static boolean isTriggering(Method job) {
         return STACK.walk(frames -> {

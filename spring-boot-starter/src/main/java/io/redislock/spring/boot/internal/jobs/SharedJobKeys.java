@@ -10,9 +10,9 @@ import java.util.Map;
 import java.util.function.BooleanSupplier;
 
 /**
- * Finds scheduled jobs that have a key in common, so that one makes the other skip its runs, by its minimum hold or by
- * claiming the same ticks. A method that two beans inherit is two jobs. Beans are told apart by name, because a scope
- * may create one again.
+ * Finds scheduled jobs that share a key and would make each other skip runs. That happens if one has a minimum hold, or
+ * if both claim the same ticks. A method that two beans inherit is two jobs. Beans are told apart by name, because a
+ * scope may create one again.
  */
 public final class SharedJobKeys {
 
@@ -28,7 +28,8 @@ public final class SharedJobKeys {
     private final Map<String, Map<String, OfBean>> jobsByKeyAndName = new HashMap<>();
 
     /**
-     * Reports only the job's first rival, so that many beans of one class draw one finding each.
+     * Reports only the first conflict on each key, so that many beans of one class do not cause a finding for every
+     * pair.
      *
      * @param isMock asked only after a conflict has been found, because it initializes the mocking library
      */

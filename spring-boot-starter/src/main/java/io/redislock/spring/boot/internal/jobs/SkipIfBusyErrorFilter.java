@@ -17,9 +17,9 @@ import reactor.util.context.ContextView;
  * "Unavailable" normally stays an error, but a scheduled job passes on only one a minute, or Spring would log a stack
  * trace for every run.
  *
- * <p>That limit applies only if Spring's scheduler both calls the method and subscribes to its result, through
- * framework code alone. Application code or retry advice in between may need the errors for a fallback or a retry. Only
- * the call stack shows the difference.
+ * <p>That rate limit applies only if Spring's scheduler both calls the method and subscribes to its result, with
+ * nothing but framework code in between. Application code or retry advice in between may need the errors for a fallback
+ * or a retry. Only the call stack shows the difference.
  */
 public final class SkipIfBusyErrorFilter {
 
@@ -53,7 +53,7 @@ public final class SkipIfBusyErrorFilter {
         return true;
     }
 
-    /** Tells the scheduler's meters of an error that the scheduler does not get. */
+    /** Records a suppressed error in the scheduler's observation, so that its metrics count the run as failed. */
     static void countRunAsFailed(Throwable error, ContextView context) {
         context.<Observation>getOrEmpty(OBSERVATION_CONTEXT_KEY).ifPresent(execution -> execution.error(error));
     }

@@ -39,8 +39,8 @@ import static io.redislock.RedisLockException.unavailable;
  *                                                                          '-- advice declines --> DECLINED
  * }</pre>
  *
- * <p>Only a winner runs the job's advice. Until its work begins, it <i>yields</i> if it loses the claim or Redis, or if
- * its instance begins to stop. That cancels the advice, and frees the claim.
+ * <p>Only a winner runs the job's advice. Before its work begins, the winner <i>yields</i> if it loses the claim,
+ * cannot reach Redis, or starts to shut down. That cancels the advice, and frees the claim.
  *
  * <p>A stopping instance gives the others a head start, and then competes again, because it may be the only one. A
  * drain therefore waits for a tick that is contending or claimed.
@@ -63,10 +63,15 @@ public final class Tick {
     private State state = State.CONTENDING;
     @GuardedBy("this")
     private long pauseMillis = FIRST_PAUSE_MILLIS;
-    /** A winner that has died may have left the job's lock behind, so a busy key is then no reason to skip quietly. */
+    /**
+     * Whether another instance's provisional claim has disappeared. That instance may have died holding the job's lock,
+     * so a busy key then counts as a miss rather than a skip.
+     */
     @GuardedBy("this")
     private boolean sawClaimVanish;
-    /** Cancels the advice. Each run of the advice has a new one, which also identifies that run. */
+    /**
+     * Completing this sink cancels the advice. Each run of the advice gets a new sink, which also identifies that run.
+     */
     private volatile Sinks.Empty<Void> yielded = Sinks.empty();
     private volatile @Nullable Object adviceThatBegan;
     /** Why the work has not begun. It is recorded at the lock, because advice may hide or wrap an error. */
@@ -100,8 +105,8 @@ public final class Tick {
     }
 
     /**
-     * Call this when {@link #run} has ended. After a cancel, the outcome follows from the state. A tick that came too
-     * late for the drain is no miss, because it is left to the other instances.
+     * Call this when {@link #run} has ended. After a cancel, the outcome follows from the state. A tick that the drain
+     * does not wait for is left to the other instances, and does not count as missed.
      */
     synchronized TickOutcome outcome() {
         return outcome != null ? outcome : switch (state) {
@@ -131,7 +136,7 @@ public final class Tick {
         boolean othersAreOnIt = status == Status.PROVISIONAL || state != State.CONTENDING || drain.cameTooLate();
         sawClaimVanish |= state == State.WATCHING && status == Status.FREE;
         if (state == State.BEGUN) {
-            outcome = result; // advice has detached the work from its own result
+            outcome = result; // advice returned early, and left the work running in the background
         } else if (status == Status.OURS) {
             state = State.CLAIMED;
             obstacle = null;
@@ -180,8 +185,8 @@ public final class Tick {
     }
 
     /**
-     * Takes the job's lock, and runs the work if the claim can then be made final. If advice repeats the work, later
-     * or at the same time, that is an ordinary locked call.
+     * Takes the job's lock, and runs the work if the claim can then be made final. If advice calls the method again
+     * after the work has begun, as a retry does, that call takes the lock in the ordinary way.
      *
      * @param locking takes the lock with the given options, around the given work
      */
@@ -202,7 +207,7 @@ public final class Tick {
                     : begin(lock, advice).flatMap(begun -> drain.moveToScheduler())
                             .flatMapMany(moved -> runPostponed(work, lock));
         })).contextWrite(caller -> repeated ? caller : CallContext.withOwnMoveToScheduler(caller))
-                // A failed acquisition bypasses the scheduler too, but the advice that handles it may block.
+                // Move a failed acquisition to the configured scheduler too, because advice that handles it may block.
                 .onErrorResume(failure -> !repeated && held.get() == null,
                         failure -> drain.moveToScheduler().then(Mono.error(failure)))
                 .doOnComplete(() -> end.accept(TickOutcome.RAN, null))
@@ -212,9 +217,10 @@ public final class Tick {
     }
 
     /**
-     * The work begins when Redis has confirmed the final claim, and so outside {@code withLock}'s own subscription.
-     * This method repeats that subscription's safeguards. It checks the lock first, keeps it until the work's
-     * synchronous part has returned, and signals a fatal error, which Reactor would only throw.
+     * The work begins only when Redis has confirmed the final claim, which is after {@code withLock} has subscribed.
+     * This method therefore repeats the safeguards of {@code withLock}. It checks that the lock is still held, and
+     * defers the release until {@code subscribe} has returned. It also passes a fatal error to {@code onError}, where
+     * Reactor would only throw it.
      */
     private static Flux<Object> runPostponed(Function<RedisLock, ? extends Publisher<?>> work, RedisLock lock) {
         return new Flux<>() {

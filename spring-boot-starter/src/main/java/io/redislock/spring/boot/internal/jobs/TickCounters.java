@@ -19,7 +19,7 @@ record TickCounters(MeterRegistry registry) {
         return registry == null ? null : new TickCounters(registry);
     }
 
-    /** A counter that first appeared with a tick would show no increase for it. */
+    /** Registers the counters in advance. If a counter first appeared at 1, Prometheus would see no increase. */
     void startAtZero(String job) {
         starts(job);
         for (TickOutcome outcome : TickOutcome.values()) {

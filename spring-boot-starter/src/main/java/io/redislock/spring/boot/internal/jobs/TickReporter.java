@@ -31,7 +31,7 @@ final class TickReporter {
         environment.countStart(job);
     }
 
-    /** @param stuck whether the triggers keep naming this tick, so that its claim skips the runs that they are for */
+    /** @param stuck whether successive triggers keep mapping to this tick, so that their runs are skipped */
     void reportEnd(Tick tick, Instant due, boolean stuck, @Nullable String otherClaimant, ContextView context) {
         TickOutcome outcome = tick.outcome();
         if (outcome == TickOutcome.MISSED) {
@@ -76,7 +76,10 @@ final class TickReporter {
         }
     }
 
-    /** A renamed job counts a tick under the name that has run it. Its own name would seem to have had no success. */
+    /**
+     * Usually returns this job's name. While a deployment renames the job, a tick is counted under the name of the
+     * method that claimed it. Otherwise this job would appear to have ticks but no successful run.
+     */
     private String nameToCount(@Nullable String otherClaimant) {
         String application = environment.applicationName();
         return otherClaimant != null && !application.isEmpty() && otherClaimant.startsWith(application + "/")

@@ -13,7 +13,7 @@ final class TickTimes {
 
     /** How long a final claim outlasts the next tick, for an instance whose clock is behind. */
     private static final Duration CLOCK_DIFFERENCE = Duration.ofMinutes(1);
-    /** Even a job that does not wait for its key must outlast the claim of a winner that has died. */
+    /** Even a job that does not wait for its lock must compete long enough for a dead winner's claim to expire. */
     private static final Duration SHORTEST_CLAIMING = Claim.LEASE.plusSeconds(1);
     private static final Duration HEAD_START = Duration.ofSeconds(1);
     /** How long a stopping instance waits for Redis after the head start. */

@@ -20,13 +20,13 @@ import reactor.netty.channel.ChannelOperations;
 
 /**
  * Fails the body of a request that was cut off. After a disconnect or the response, Reactor Netty drops what is still
- * unread, and then completes the body as if it were whole. Work that outlasts its request would take it for an empty or
- * a short one.
+ * unread, and then completes the body as if it were whole. Work that outlives its request would then mistake the
+ * truncated body for a complete one.
  *
  * <p>The error must be unchecked, because Spring commits a transaction after a checked one.
  *
- * <p>It is planted in Reactor Netty's own body. A decorator would have to wrap every request, also one that takes no
- * lock, and applications can tell a decorated or copied request from the original.
+ * <p>The error is set by reflection on Reactor Netty's own body publisher. A decorator would have to wrap every
+ * request, also one that takes no lock, and applications can tell a decorated or copied request from the original.
  */
 final class CutOffBody extends ChannelDuplexHandler {
 
@@ -36,7 +36,9 @@ final class CutOffBody extends ChannelDuplexHandler {
         this.request = request;
     }
 
-    /** Whether work may outlast this request without mistaking its body. */
+    /**
+     * Whether work can safely outlive this request: either a truncated body can be made to fail, or there is no body.
+     */
     static boolean canProtect(ServerHttpRequest request) {
         return HiddenFields.reachesRequestBody() || !hasBody(request);
     }
@@ -49,8 +51,8 @@ final class CutOffBody extends ChannelDuplexHandler {
     static void protect(ServerHttpRequest request) {
         if (hasBody(request) && canProtect(request) && ServerHttpRequestDecorator.<Object>getNativeRequest(request)
                 instanceof ChannelOperations<?, ?> open) {
-            // The loop may be dropping the body at this moment. It also handles a later reader's subscription.
-            // A request that has ended has a placeholder for its channel, which has no loop.
+            // Install on the event loop, which may be dropping the body right now, and also runs later subscriptions to
+            // it. Once a request has ended, its channel is a placeholder without an event loop.
             Channel channel = open.channel();
             EventLoop loop = channel.isRegistered() ? channel.eventLoop() : null;
             if (loop == null || loop.inEventLoop()) {
@@ -63,14 +65,15 @@ final class CutOffBody extends ChannelDuplexHandler {
 
     private void install() {
         if (request.isInboundCancelled()) {
-            // A reader may be cancelling it just now, as Spring's does at a multipart's end, and would get the error.
+            // Set the error only when the request terminates. Otherwise a reader that is just cancelling the body would
+            // get it, as Spring's multipart reader would after the last part.
             request.onTerminate().subscribe(null, failure -> plantError(), this::plantError);
         } else if (!request.isInboundDisposed()) {
             request.addHandlerLast(CutOffBody.class.getName(), this);
         }
     }
 
-    /** The end of the response may have passed before this was installed. */
+    /** Covers a response whose last content was written before this handler was installed. */
     @Override
     public void handlerRemoved(ChannelHandlerContext channel) {
         if (request.isInboundCancelled()) {
@@ -89,7 +92,7 @@ final class CutOffBody extends ChannelDuplexHandler {
         channel.write(message, written);
     }
 
-    /** A connection that is reset would fail the body with an {@code IOException}. One that is closed does not. */
+    /** Turns a connection reset into a plain close. A reset would fail the body with a checked {@code IOException}. */
     @Override
     public void exceptionCaught(ChannelHandlerContext channel, Throwable failure) {
         if (failure instanceof RuntimeException || failure instanceof Error) {
@@ -99,7 +102,7 @@ final class CutOffBody extends ChannelDuplexHandler {
         }
     }
 
-    /** Reactor Netty drops the body here unless it has a reader, which gets the rest or an error. */
+    /** Reactor Netty drops a body without a subscriber here. A subscriber gets the rest of the body or an error. */
     @Override
     public void channelInactive(ChannelHandlerContext channel) {
         channel.fireChannelInactive();

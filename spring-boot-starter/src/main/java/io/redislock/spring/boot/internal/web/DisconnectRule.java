@@ -14,16 +14,20 @@ import org.springframework.http.server.reactive.ServerHttpResponse;
 import org.springframework.web.server.ServerWebExchange;
 
 /**
- * Decides which work a disconnect waits for: that with a single result, because a stream may never end.
+ * Decides which work may finish after the client has disconnected. Work with a single result usually may. A stream is
+ * cancelled, because it may never end.
  *
- * <p>It waits only on Reactor Netty. A servlet container rarely notices a disconnect while the work runs, and does not
- * tolerate a request that goes on after it.
+ * <p>This applies only on Reactor Netty. A servlet container rarely notices a disconnect while the work runs, and does
+ * not tolerate a request that goes on after it.
  *
- * <p>Clients abandon a GET all the time, and waiting for three more kinds of work would do harm there: a read lock
- * keeps writers out, a call that skips a busy key would answer the client's next request with nothing, and a filter's
- * lock may enclose an endless response.
+ * <p>Clients often abandon a GET or HEAD, so three more kinds of work are cancelled in those requests:
+ * <ul>
+ * <li>work under a read lock, which would keep writers out;
+ * <li>a call that skips a busy key, because the client's next request would get an empty response;
+ * <li>work under a filter's lock, which may enclose an endless response.
+ * </ul>
  *
- * @param handled supplies the exchange while a handler has it, and not a filter
+ * @param handled supplies the exchange while the handler runs, and {@code null} while the filters do
  */
 record DisconnectRule(ServerHttpRequest request, ServerHttpResponse response,
         Supplier<@Nullable ServerWebExchange> handled) {
@@ -47,7 +51,10 @@ record DisconnectRule(ServerHttpRequest request, ServerHttpResponse response,
                 && (!isReading() || !work.options().isReadLock() && !work.skipsIfBusy() && isInPlainHandler());
     }
 
-    /** Ask when the client leaves. A quiet stream of events has not committed its response yet. */
+    /**
+     * Ask when the client leaves. The headers are checked too, because an event stream does not commit its response
+     * until the first event.
+     */
     boolean mayWait() {
         return !isReading() || !(response.isCommitted()
                 || isOfEvents(response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE))
@@ -58,7 +65,10 @@ record DisconnectRule(ServerHttpRequest request, ServerHttpResponse response,
         return HttpMethod.GET.equals(request.getMethod()) || HttpMethod.HEAD.equals(request.getMethod());
     }
 
-    /** A handler that locks before it returns its events has not given the response their type yet. */
+    /**
+     * Whether a handler is running that is neither a gateway route nor an event stream. This reads the mapping's
+     * {@code produces}, because the response has no content type until the handler has returned.
+     */
     private boolean isInPlainHandler() {
         ServerWebExchange exchange = handled.get();
         return exchange != null && exchange.getAttribute(GATEWAY_ROUTE) == null

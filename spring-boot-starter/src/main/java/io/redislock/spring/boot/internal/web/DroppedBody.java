@@ -23,8 +23,8 @@ import reactor.core.publisher.Operators;
  * or another commit action fails, the server never subscribes. Spring before 7.1 then does not cancel the stream, so a
  * lock around it would be renewed for an hour.
  *
- * <p>Each request gets this action before any other. At its first lock call, the commit may have begun already, and the
- * response's list of actions may be in use by another thread.
+ * <p>Each request gets this action before any other. Adding it at the first lock call would be too late: the commit may
+ * have begun, and another thread may be using the response's list of actions.
  *
  * <p>A decorator of the response would be simpler, but applications cast the response to the server's own types.
  */
@@ -52,7 +52,7 @@ final class DroppedBody extends Mono<Void> {
 
     /**
      * Reads the body in place of the server, and releases its buffers. Return the result from a later commit action,
-     * and cancel the request before the server writes. It is {@code null} unless the body is a stream.
+     * and cancel the request before the server writes. Returns {@code null} unless the body is an unread stream.
      */
     @Nullable Mono<Void> prepareDrain() {
         if (!(findUnread() instanceof Publisher<?> body)) {

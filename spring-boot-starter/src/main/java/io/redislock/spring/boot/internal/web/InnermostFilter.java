@@ -7,8 +7,9 @@ import org.springframework.web.server.WebFilterChain;
 import reactor.core.publisher.Mono;
 
 /**
- * Marks where the web filters end and the handler begins. It has no order and is registered after the application's
- * filters, so whatever those do after the chain finds the keys of a written response free.
+ * Marks where the web filters end and the handler begins. It runs last, because it has no order and is registered after
+ * the application's filters. Once the response is written, it releases the response's locks before those filters
+ * continue.
  */
 public final class InnermostFilter implements WebFilter {
 

@@ -7,9 +7,10 @@ import org.springframework.http.server.reactive.ServerHttpRequestDecorator;
 import reactor.netty.channel.ChannelOperations;
 
 /**
- * Keeps a connection reading after a response that ends later than its body. A client that has a body of known length
- * sends its next request while the lock is still being released, so Reactor Netty queues that request. If it is then
- * answered synchronously, the versions in Spring Boot 3.5 to 4.1 never ask the connection for another.
+ * Keeps a keep-alive connection from hanging when a response completes some time after its body was sent. A client that
+ * has a body of known length sends its next request while the lock is still being released, so Reactor Netty queues
+ * that request. If the queued request is then answered synchronously, the Reactor Netty of Spring Boot 3.5 to 4.1 never
+ * reads from the connection again.
  *
  * <p>Ending the response before the release would not do, because work that writes or streams its body under a lock
  * does not show when the last byte has left.
@@ -25,7 +26,8 @@ final class KeepAlive {
             Channel channel = open.channel();
             if (channel.isRegistered()) {
                 EventLoop loop = channel.eventLoop();
-                // The queued request cancels any earlier read. Its task is in the loop's queue by the first hop.
+                // Read only after the queued request has started, because it cancels any earlier read. Its task is on
+                // the event loop's queue by the time our first task runs, so our second runs after it.
                 open.onTerminate().onErrorComplete().subscribe(null, null,
                         () -> runLater(channel, loop, () -> runLater(channel, loop, channel::read)));
             }

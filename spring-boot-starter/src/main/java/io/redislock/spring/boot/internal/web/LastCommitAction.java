@@ -6,7 +6,8 @@ import org.springframework.http.server.reactive.ServerHttpResponse;
 
 /**
  * Runs between a response's commit actions and its write. An ordinary action cannot, because others may be added after
- * it, as when the session is loaded. Spring copies the cookies just there, so this poses as an empty list of them.
+ * it, as when the session is loaded. Spring copies the response's cookies at exactly that point, so this class poses as
+ * an empty cookie list, and runs the action from {@code size()}.
  */
 final class LastCommitAction extends AbstractList<ResponseCookie> {
 

@@ -19,7 +19,7 @@ import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
-/** What a request needs only once it calls a lock, or its client leaves. */
+/** The state of a request that is created lazily, at its first lock call or when its client disconnects. */
 public final class LockedRequest implements EnclosingRequest, KeepingResponse {
 
     private final ServerHttpResponse response;
@@ -73,8 +73,8 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
 
     /**
      * A body that is written to a closed connection fails, and the application's exception handlers would report that.
-     * A response without a body does not fail, and further steps may follow it. A stream of buffers that exist already
-     * is read to its end, because a cancel would drop them unreleased.
+     * A response without a body does not fail, and further steps may follow it. If the work has returned pooled buffers
+     * after the disconnect, a streamed body is read to its end, because a cancel would leak them.
      */
     private Mono<Void> preventFutileWrite() {
         Mono<Void> drain = hasLateBuffers ? streamedBody.prepareDrain() : null;
@@ -95,7 +95,10 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
         return locks.release();
     }
 
-    /** Call this when the request has completed or failed. Subscribe to the result, which fails with a loss. */
+    /**
+     * Call this when the request has completed or failed. Subscribe to the result, which fails if a lock that the
+     * response kept was lost.
+     */
     Mono<Void> end() {
         work.onEnd();
         return cleanUp();
@@ -110,8 +113,9 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
     }
 
     /**
-     * Any body may be read from a service's file, but server-sent events would keep that file's lock for ever. The
-     * response's type alone does not show them, because Spring 6 gives that type to any stream of buffers.
+     * A response usually keeps the lock of a service that has returned a file, because its body may be read from that
+     * file. Server-sent events may never end, so they give that lock up. The {@code Accept} header is checked too,
+     * because Spring 6 labels any stream of buffers {@code text/event-stream}.
      */
     void onCommit() {
         if (calledLock.get() && DisconnectRule.isOnNetty(response) && response.getHeaders().getContentLength() > 0) {

@@ -29,8 +29,8 @@ final class PooledBuffers {
     }
 
     /**
-     * Runs the discard hooks, and releases each buffer that they have left alone. The buffers are retained meanwhile,
-     * because one that a hook has released could otherwise belong to someone else by the time it is looked at.
+     * Runs the discard hooks, and releases each buffer that they have left alone. The buffers are retained while the
+     * hooks run. Otherwise the pool could reuse a released buffer before its reference count is checked.
      */
     static void release(Object dropped, Runnable discardHooks) {
         List<ByteBuf> buffers = findIn(dropped);
@@ -47,7 +47,7 @@ final class PooledBuffers {
         try {
             collect(result, MAX_DEPTH, found);
         } catch (RuntimeException ofApplication) {
-            // A collection that is lazy or being changed is no result that owns buffers.
+            // Iterating a lazy or concurrently modified collection can fail. Assume that it holds no more buffers.
         }
         return found.stream().filter(buffer -> buffer.refCnt() > 0).toList();
     }

@@ -16,13 +16,13 @@ import reactor.core.scheduler.Schedulers;
  * The event loop of a request's connection, to which the results of its lock calls return. The response is then encoded
  * by the thread that writes it, as it is without a lock, and does not hold up the replies to other calls.
  *
- * <p>A result must not depend on that loop, which may be waiting for this very result. A loop that is parked therefore
- * gets none, and one that is slow to start a result loses it to another thread.
+ * <p>Delivery must not depend on that loop, which may be blocked waiting for this very result. A parked loop is
+ * therefore bypassed, and another thread takes over if the loop is slow to start the delivery.
  *
- * <p>The loop serves other connections too, so it is <i>spared</i> all further results of a request:
+ * <p>The loop serves other connections too, so it is <i>spared</i> a request's further results in two cases:
  * <ul>
- * <li>whose calls overlap, as in a batch. A single result could make it the thread that drains a {@code flatMap}; or
- * <li>that has called a lock, or ended its work, on a thread that may block. The steps after it may block too.
+ * <li>The request's calls overlap, as in a batch. One result could leave the loop draining a whole {@code flatMap}.
+ * <li>The request has called a lock, or ended its work, on a thread that may block. The steps after it may block too.
  * </ul>
  */
 final class RequestLoop {
@@ -50,7 +50,10 @@ final class RequestLoop {
         }
     }
 
-    /** A caller on {@code parallel()} counts as one that may block, because {@code join()} is harmless only there. */
+    /**
+     * A caller on {@code parallel()} also spares the loop. Its later steps may call {@code join()}, which is harmless
+     * there but would stall an event loop.
+     */
     void onLockCall() {
         if (!isOnEventLoopOrInItsPlace()) {
             spared = true;
@@ -73,13 +76,13 @@ final class RequestLoop {
     /**
      * Returns false, and runs nothing, if the loop should not get the result.
      *
-     * @param late gets the result if the caller may block, or the loop fails to start it.
-     *     It may be called on a timer thread.
+     * @param late runs the delivery if the caller may block, or if the loop does not start it in time. It may be called
+     *     on a timer thread.
      */
     boolean tryDeliver(Runnable result, Deadlines deadlines, Executor late) {
         resultIsDue.set(false);
         if (callerMayBlock) {
-            late.execute(result); // The connection to Redis has an event loop too.
+            late.execute(result); // The current thread may be the Redis connection's event loop.
             return true;
         }
         // An idle loop waits for its sockets in native code, which counts as runnable.

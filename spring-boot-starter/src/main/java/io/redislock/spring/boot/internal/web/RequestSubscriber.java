@@ -143,7 +143,7 @@ public final class RequestSubscriber implements CoreSubscriber<Void>, Subscripti
         }
     }
 
-    /** This ends an empty or a chunked response, whose client therefore finds the lock free. */
+    /** Runs after the release. An empty or chunked response ends only here, so its client finds the lock free. */
     private void signal(@Nullable Throwable failure) {
         if (!claimSignal()) {
             return;

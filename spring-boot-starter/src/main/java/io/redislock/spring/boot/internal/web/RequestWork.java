@@ -32,21 +32,22 @@ import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
  * the cancel would then hit whatever follows it, such as a second lock or an enclosing transaction's last statement.
  *
  * <p><b>The design.</b> {@link DisconnectRule} says which work is <i>awaited</i>. If such work is running when the
- * client leaves, the cancel is withheld, and the whole request goes on. The cancel follows after one expiry, or when
- * the response is about to be written. It follows sooner if no awaited work is running, and:
+ * client leaves, the cancel is withheld, and the whole request goes on. The cancel is passed on when the response is
+ * about to be written, or at the latest after the longest expiry of that work's locks. While no awaited work is
+ * running, it is also passed on if:
  * <ul>
  * <li>work that is not awaited is running, because it may never end; or
- * <li>a call is being held back. A request that locks one item after another would run until the limit, and be cut
- *     halfway after all. So after a grace period, its new calls wait for the cancel.
+ * <li>a call is being held back. New calls are held back after a grace period. Otherwise a request that locks one item
+ *     after another would run until the time limit, and be cancelled in the middle of an item.
  * </ul>
- * A call is only ever delayed, and never refused. A background job may have inherited the context, and the cancel does
- * not reach that job.
+ * A call is only ever delayed, and never refused. It may belong to a background job that has inherited the request's
+ * context, and must go on after the cancel.
  *
  * <p>No application code runs under this object's monitor.
  */
 final class RequestWork {
 
-    /** How long new calls are admitted after the first work has ended without a client. */
+    /** How long new calls are still admitted after a disconnect, counted from when the first awaited work ends. */
     private static final Duration GRACE_PERIOD = Duration.ofSeconds(5);
 
     private volatile boolean ended;
@@ -168,7 +169,7 @@ final class RequestWork {
 
     // ---- cancelling ------------------------------------------------------------------------------------------------
 
-    /** Any call of the request may be nested in work that has no scope. */
+    /** Work without a scope does not mark its nested calls, so while it runs, any call of the request may be one. */
     private synchronized boolean isUnscopedWorkRunning() {
         return running.stream().anyMatch(entry -> entry.work.scope() == null);
     }

@@ -29,27 +29,34 @@ import reactor.core.scheduler.Schedulers;
 import reactor.util.context.ContextView;
 
 /**
- * Ends the {@link LeaseOwner} of a blocking transaction, before any callback after the commit can lock the same key.
+ * Ends the {@link LeaseOwner} of a blocking transaction. It runs before the other {@code afterCommit} callbacks,
+ * because they may lock the same key.
  *
  * <p>The lock of a pipeline is not kept. Its work runs on another thread, and so is no part of the transaction. It may
  * join a kept lease only if the transaction is known to wait for it.
  *
  * <p>After a checked exception in a commit or a rollback, Spring drops the callbacks without reporting the end. The
- * thread notices that when it next needs this class. A timer looks meanwhile whether the manager has let go of the
- * connection, or the thread has died.
+ * transaction's thread detects this the next time it calls this class. Until then, a timer checks whether the
+ * transaction manager has released the connection, or the thread has died.
  */
 public final class BlockingTransactionLocks implements TransactionSynchronization, PriorityOrdered {
 
-    /** Spring hides the callbacks of a suspended transaction, so these form a chain of their own. */
+    /**
+     * The head of a linked list of this thread's instances, because Spring hides a suspended transaction's callbacks.
+     */
     private static final ThreadLocal<@Nullable BlockingTransactionLocks> INNERMOST = new ThreadLocal<>();
     /**
-     * A call for several keys and a chain of bare handles acquire only their first key on the transaction's thread.
-     * They are known by their scope, and by the subscriber of their {@code block()}. The chain's later handles may only
-     * join a lease. A pipeline's later work may not, because it could wait for the transaction's rows. The keys are
-     * weak, because such a subscriber retains its result.
+     * Finds the transaction for an acquisition that has left the transaction's thread, as each key after the first
+     * does. A call for several keys is identified by its scope, and a chain of bare handles by the subscriber of its
+     * {@code block()}. The chain's later handles may join a kept lease, but their own leases are not kept. A pipeline's
+     * later work may not even join, because it could wait for rows that the transaction has locked. The map's keys are
+     * weak, because the subscriber of a {@code block()} retains its result.
      */
     private static final Map<Object, Owners> BY_CALLER = Collections.synchronizedMap(new WeakHashMap<>());
-    /** How many open transactions have an entry there. All other calls are spared its monitor while there is none. */
+    /**
+     * How many open transactions have an entry in {@link #BY_CALLER}. While this is zero, lookups skip that map's
+     * monitor.
+     */
     private static final AtomicInteger WITH_CALLERS = new AtomicInteger();
     private static final int CALLBACKS_PER_SKIPPED_LOOK = 32;
 
@@ -137,7 +144,11 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
         return owners;
     }
 
-    /** The snapshot may be older than the lock. {@code SERIALIZABLE} fails instead, if all writers use it. */
+    /**
+     * A {@code REPEATABLE_READ} snapshot may predate the lock, and miss the previous holder's writes.
+     * {@code SERIALIZABLE} is allowed, because the database then reports the conflict, provided that all writers use
+     * it.
+     */
     static void refuseSnapshot(@Nullable Integer isolation, String key) {
         if (isolation != null && isolation == TransactionDefinition.ISOLATION_REPEATABLE_READ) {
             throw new IllegalStateException("The lock " + WireText.shown(key) + " cannot be acquired inside a "
@@ -150,7 +161,10 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
         return canWrite() && !isAfterCommit() ? addUnlessCurrent(findInnermost()).owner : null;
     }
 
-    /** Spring shows a transaction as active in these callbacks. One that they begin has a frame of its own. */
+    /**
+     * Spring still reports a transaction as active in its {@code afterCommit} callbacks. Only the innermost frame of
+     * spring-tx is checked, because a callback may have begun a new transaction.
+     */
     private static boolean isAfterCommit() {
         return StackWalker.getInstance().walk(frames -> frames
                 .filter(frame -> frame.getClassName().startsWith("org.springframework.transaction.")).limit(1)
@@ -182,8 +196,9 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
     }
 
     /**
-     * Spring sorts its callbacks for each look, and an import may add one for each item. Among many, this therefore
-     * often trusts the connection instead, and registers again in case a later transaction has reused it.
+     * {@code getSynchronizations()} sorts on every call, which is slow in a bulk import. With many callbacks, most
+     * calls therefore only check that the connection is still in a transaction. They also register this callback again,
+     * in case a later transaction has reused the connection.
      */
     private boolean isRegistered() {
         if (!TransactionSynchronizationManager.isSynchronizationActive()) {
@@ -233,7 +248,10 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
                 && !TransactionSynchronizationManager.isCurrentTransactionReadOnly() && !isResourceless();
     }
 
-    /** Under Spring Batch's manager of that name, a JDBC or JPA resource is bound too, but commits on its own. */
+    /**
+     * Detects Spring Batch's {@code ResourcelessTransactionManager}. A JDBC or JPA resource may be bound under it too,
+     * but commits on its own.
+     */
     private static boolean isResourceless() {
         Map<Object, Object> resources = TransactionSynchronizationManager.getResourceMap();
         return resources.keySet().stream()
@@ -265,7 +283,10 @@ public final class BlockingTransactionLocks implements TransactionSynchronizatio
         }
     }
 
-    /** A thread of the common pool that waited for a future would run other tasks, inside this transaction. */
+    /**
+     * Waits on a semaphore, because a common-pool thread that waits on a future may run other tasks inside this
+     * transaction.
+     */
     @Override
     public void afterCommit() {
         Semaphore released = new Semaphore(0);

@@ -10,15 +10,18 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
 /**
- * Decides whether a reactive transaction may commit, by the locks around it and those that it keeps. Callbacks without
- * an order run as they were registered, so register one after the body has ended, to follow the application's own. A
- * listener would run later still, but has no Reactor context.
+ * Checks before a reactive transaction commits that it still has the locks around it and those that it keeps. Register
+ * the check after the transaction's body has ended. It then follows the application's callbacks, because unordered
+ * callbacks run in the order of registration. A listener would run later still, but has no Reactor context.
  *
  * <p>Its error must not be a {@code TransactionException}, after which Spring would skip the rollback.
  */
 public record CommitCheck(Mono<Void> check) implements TransactionSynchronization {
 
-    /** Many calls may join a transaction, so the one check of the locks that it keeps is moved, and not repeated. */
+    /**
+     * Moves the check of the kept locks to the end instead of adding another, because many calls may join a
+     * transaction.
+     */
     public static void register(Set<TransactionSynchronization> callbacks, @Nullable LeaseCheck around) {
         synchronized (callbacks) { // parallel branches share the set
             if (around != null) {
@@ -33,9 +36,11 @@ public record CommitCheck(Mono<Void> check) implements TransactionSynchronizatio
     }
 
     /**
-     * Wraps a body outside any lock. A {@code Flow} stays as it is, because a conversion would change its demand.
+     * Wraps the body of a transaction that has no lock around it. A {@code Flow} stays as it is, because a conversion
+     * would change its demand.
      *
-     * @param outermost what {@link #isOutsideTransactions} says of its caller. A cancel then ends all transactions.
+     * @param outermost the result of {@link #isOutsideTransactions} for the caller. If it is true, a cancel ends all
+     *     transactions in the body's context.
      */
     @SuppressWarnings("unchecked")
     public static <B extends @Nullable Object> B registerAfter(B body, boolean outermost) {

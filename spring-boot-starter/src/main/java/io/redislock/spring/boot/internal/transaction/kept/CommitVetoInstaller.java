@@ -30,7 +30,10 @@ public final class CommitVetoInstaller implements BeanPostProcessor, PriorityOrd
         return HIGHEST_PRECEDENCE;
     }
 
-    /** A test's spy copies the listeners from here. The second pass covers the products of factory beans. */
+    /**
+     * Adds the veto early, so that a test's spy copies it with the other listeners. The pass after initialization
+     * covers managers that a {@code FactoryBean} creates.
+     */
     @Override
     public Object postProcessBeforeInitialization(Object bean, String beanName) {
         return bean instanceof AbstractPlatformTransactionManager ? postProcessAfterInitialization(bean, beanName)

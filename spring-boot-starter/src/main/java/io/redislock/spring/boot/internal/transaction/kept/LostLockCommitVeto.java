@@ -19,12 +19,12 @@ import org.springframework.transaction.support.TransactionSynchronization;
 import reactor.util.context.Context;
 
 /**
- * Rolls a blocking transaction back if it has lost a lock that it keeps, or one that was held around its beginning, on
- * the thread of a blocking function or a coroutine. The interrupt is not enough: JDBC ignores it, and Spring commits
- * after an {@code InterruptedException}, which is checked. A read-only transaction needs no lock.
+ * Rolls a blocking transaction back if it has lost a lock. That covers the locks that it keeps, and those of the
+ * blocking function or coroutine in which it began. Interrupting the thread is not enough: JDBC ignores it, and Spring
+ * commits after an {@code InterruptedException}, which is checked. A read-only transaction needs no lock.
  *
- * <p>Unlike a {@code TransactionSynchronization}, a listener runs after all of the application's callbacks before the
- * commit, which may be slow. It is an enum, because transaction managers are serializable.
+ * <p>This is a listener, because a listener runs after all of the application's {@code beforeCommit} callbacks, which
+ * may be slow. It is an enum, because transaction managers are serializable.
  */
 enum LostLockCommitVeto implements TransactionExecutionListener, TransactionSynchronization {
 
@@ -54,7 +54,7 @@ enum LostLockCommitVeto implements TransactionExecutionListener, TransactionSync
         }
     }
 
-    /** A manager that is no bean has no listener. */
+    /** The fallback for a transaction manager that is not a bean, and so lacks this listener. */
     @Override
     public void beforeCommit(boolean readOnly) {
         throwIfVetoed(BlockingTransactionLocks.keptLocks());

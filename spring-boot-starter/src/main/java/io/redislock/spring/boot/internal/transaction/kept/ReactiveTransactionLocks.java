@@ -20,23 +20,25 @@ import reactor.core.publisher.Mono;
 import reactor.util.context.ContextView;
 
 /**
- * Ends the {@link LeaseOwner} of a reactive transaction. It comes first among the callbacks, because one after the
- * commit may lock the same key.
+ * Ends the {@link LeaseOwner} of a reactive transaction. It runs before the other {@code afterCommit} callbacks,
+ * because they may lock the same key.
  *
  * <p>Spring's report of the end is not reliable:
  * <ul>
  * <li>A rollback may hang. The locks are released after a moment all the same, and nothing can commit afterwards.
  * <li>There is no report if the transaction is cancelled while it is suspended, or a callback before its commit fails
  *     with a checked exception. A timer therefore looks whether R2DBC's manager has let go of the connection.
- * <li>The rollback of a suspended transaction takes the callbacks of the inner one, which may be committing. It can
- *     also fail before it lets go of the connection, so the cancel of the outermost body counts as a report too.
+ * <li>When a suspended transaction rolls back, Spring invokes the callbacks of the inner one, which may be committing.
+ *     That rollback can also fail before it releases the connection, so a cancel of the outermost transaction's body
+ *     counts as the end too.
  * </ul>
  */
 public final class ReactiveTransactionLocks implements TransactionSynchronization, PriorityOrdered {
 
     /**
      * The locks of a context's transactions, innermost first, because Spring hides the callbacks of a suspended one.
-     * As a resource, it follows that context into a fork and a loan.
+     * The list is stored as a transaction resource, so that it is carried along when the {@code TransactionContext} is
+     * copied.
      */
     private record Opened(List<ReactiveTransactionLocks> transactions) {
     }
@@ -159,7 +161,10 @@ public final class ReactiveTransactionLocks implements TransactionSynchronizatio
         return Mono.defer(owner::end).onErrorComplete().doOnTerminate(timers::dispose);
     }
 
-    /** A second completion is another transaction's. This one's commit was sent, and its end will not be reported. */
+    /**
+     * Usually releases the locks at once. A second completion during the commit is a suspended transaction's rollback.
+     * Spring will then not report the end of this commit, so the locks are released after a delay.
+     */
     @Override
     public Mono<Void> afterCompletion(int status) {
         return committing && status != STATUS_COMMITTED && completionsBegun.get() > 1

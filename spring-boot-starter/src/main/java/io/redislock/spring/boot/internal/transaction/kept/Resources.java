@@ -38,7 +38,10 @@ public final class Resources implements RuntimeHintsRegistrar {
         return LeaseOwner.ofTransaction(Duration.ofMillis(timeoutMillis));
     }
 
-    /** Returns a check whether the manager has let go of the connection. With any other manager, it stays false. */
+    /**
+     * Returns a check that becomes true once the transaction manager has released the connection. It works for JDBC,
+     * JPA and R2DBC, and stays false otherwise.
+     */
     static BooleanSupplier newEndCheck(Collection<Object> resources) {
         List<Object> connections = new ArrayList<>(resources);
         connections.removeIf(resource -> !Boolean.TRUE.equals(isInTransaction(resource)));
@@ -54,7 +57,7 @@ public final class Resources implements RuntimeHintsRegistrar {
                 "This transaction cannot commit, because its locks were released when it seemed to have ended");
     }
 
-    /** Returns {@code null} for any other resource. */
+    /** Returns {@code null} if the resource has no accessible {@code isTransactionActive()}. */
     static @Nullable Boolean isInTransaction(Object resource) {
         Method isActive = ReflectionUtils.findMethod(resource.getClass(), IS_ACTIVE);
         return isActive != null && isActive.trySetAccessible()

@@ -7,9 +7,9 @@ import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /**
- * Marks the acquisition for a locked method that suspends its caller's transaction, which therefore need not keep the
- * lock. The method's own calls inherit the marker, but are in another scope. This class can be loaded without
- * spring-tx.
+ * Marks the acquisition for a locked method that suspends its caller's transaction, as {@code REQUIRES_NEW} does. The
+ * suspended transaction need not keep that lock. The method's nested calls inherit the marker, but ignore it, because
+ * their scope differs. This class can be loaded without spring-tx.
  */
 public record SuspendingMethodMarker(@Nullable EnclosingLocks callersScope) {
 
