@@ -82,11 +82,6 @@ class SelfCallArgumentsTest {
             return addOne();
         }
 
-        @Locked("'account:' + #größe")
-        Mono<Void> creditInGerman(String größe) {
-            return addOne();
-        }
-
         @Locked("'all'")
         Mono<Void> creditUnderOneKey(String id) {
             return addOne();
@@ -114,11 +109,6 @@ class SelfCallArgumentsTest {
         @Locked("'account:' + #a0")
         Mono<Void> otherPosition(String id, String to) {
             return credit(to);
-        }
-
-        @Locked("'account:' + #größe")
-        Mono<Void> otherArgumentInGerman(String größe, String to) {
-            return creditInGerman(to);
         }
 
         @Locked(KEY)

@@ -43,6 +43,9 @@ class KotlinSelfCallArgumentsTest {
 
         @Locked(KEY)
         open suspend fun creditBoxed(id: Long?) = yield()
+
+        @Locked("'account:' + #größe")
+        open suspend fun creditInGerman(größe: String) = yield()
     }
 
     open class Wrong : Accounts() {
@@ -57,6 +60,9 @@ class KotlinSelfCallArgumentsTest {
         open suspend fun inAChild(id: String, to: String) {
             coroutineScope { launch { credit(to, id.length.toLong()) } }
         }
+
+        @Locked("'account:' + #größe")
+        open suspend fun otherArgumentInGerman(größe: String, to: String) = creditInGerman(größe + to)
 
         @Locked(KEY)
         open suspend fun eachOfAList(id: String, others: List<String>) = others.forEach { credit(it) }
