@@ -5,6 +5,7 @@ import io.redislock.LockOptions;
 import io.redislock.spring.boot.internal.audit.LockedBeanAuditor;
 import io.redislock.spring.boot.internal.connection.CommandObservationPredicate;
 import io.redislock.spring.boot.internal.connection.ConnectionProperties;
+import io.redislock.spring.boot.internal.connection.KeyPrefixCheck;
 import io.redislock.spring.boot.internal.connection.LocksLifecycle;
 import io.redislock.spring.boot.internal.properties.BooleanForNumberErrorRewriter;
 import io.redislock.spring.boot.internal.properties.DisplacedJedisCheck;
@@ -92,7 +93,10 @@ class PropertyWarningsAutoConfiguration implements InitializingBean {
             }
         }
         properties.ifAvailable(bound -> {
-            PropertyValueChecks.warnIfKeyPrefixSuspicious(Objects.requireNonNullElse(bound.keyPrefix(), ""));
+            String prefix = Objects.requireNonNullElse(bound.keyPrefix(), "");
+            if (!KeyPrefixCheck.TWO_QUOTES.matcher(prefix).matches()) { // Those fail the startup instead.
+                PropertyValueChecks.warnIfKeyPrefixSuspicious(prefix);
+            }
             PropertyValueChecks.warnIfWronglyDecoded("redislock.instance-name", bound.instanceName());
             PropertyValueChecks.warnIfWronglyDecoded("redislock.name", bound.name());
             PropertyValueChecks.warnIfMaxHoldWithinExpiry(bound.autoRenew(),

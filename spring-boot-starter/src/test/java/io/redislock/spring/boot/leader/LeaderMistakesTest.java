@@ -30,6 +30,7 @@ class LeaderMistakesTest {
                 arguments(Blocking.class, "Return a Mono, a Flux or a Flow"),
                 arguments(Static.class, "Make it an instance method"),
                 arguments(Quoted.class, "Write plain text without quotes"),
+                arguments(DoubleQuoted.class, "quotes become part of the value"),
                 arguments(Expression.class, "Write plain text without quotes"),
                 arguments(EmptyKey.class, "Write a key"),
                 arguments(Unresolved.class, "define each of its placeholders"),
@@ -136,6 +137,13 @@ class LeaderMistakesTest {
 
     static class Quoted {
         @Leader("'k'")
+        Mono<Void> run() {
+            return Mono.never();
+        }
+    }
+
+    static class DoubleQuoted {
+        @Leader("\"-\"")
         Mono<Void> run() {
             return Mono.never();
         }

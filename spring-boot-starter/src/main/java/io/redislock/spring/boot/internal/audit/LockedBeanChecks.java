@@ -162,11 +162,12 @@ final class LockedBeanChecks {
                     + " If the caller always means the same key, give it the same @Locked." + withoutAnnotation);
         } else {
             findingsOf(call.lock()).reportCall(findingsOf(held), Mistake.SELF_CALL, finding + "runs under the caller's "
-                    + "lock on " + held.normalizedKeyExpressions() + ", and does not take its own on "
-                    + call.lock().normalizedKeyExpressions() + " for the arguments that it is given", throughProxy
+                    + "lock on " + held.normalizedKeyExpressions() + ". With the arguments that it is given, its own "
+                    + call.lock().normalizedKeyExpressions() + " may be another lock, which it does not take",
+                    throughProxy
                     + " If the keys can be equal, also set reentrant = true on it, or the call waits for its own "
-                    + "caller. Or include its key in the caller's keys, as strictly, and pass on the caller's own "
-                    + "parameters unchanged." + withoutAnnotation);
+                    + "caller. Or let the caller lock that key too, with options at least as strict, and pass on the "
+                    + "caller's own parameters unchanged." + withoutAnnotation);
         }
     }
 

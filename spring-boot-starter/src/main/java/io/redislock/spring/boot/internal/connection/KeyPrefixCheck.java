@@ -11,7 +11,7 @@ import org.jspecify.annotations.Nullable;
  */
 public final class KeyPrefixCheck {
 
-    private static final Pattern TWO_QUOTES = Pattern.compile("\\s*[\"'\\p{Pi}\\p{Pf}]{2}\\s*");
+    public static final Pattern TWO_QUOTES = Pattern.compile("\\s*[\"'\\p{Pi}\\p{Pf}]{2}\\s*");
     private static final Pattern NEEDS_NO_ESCAPING = Pattern.compile("[\\w.-]+");
     private static final String HOW_TO_WRITE_EMPTY = "redislock.key-prefix= in .properties, key-prefix: \"\" in YAML, "
             + "or REDISLOCK_KEY_PREFIX= in the environment. " + KeyChange.WARNING + ".";

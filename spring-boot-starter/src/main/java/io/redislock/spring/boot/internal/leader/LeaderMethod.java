@@ -11,6 +11,7 @@ import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.util.List;
 import java.util.Objects;
+import java.util.regex.Pattern;
 import org.reactivestreams.Publisher;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.KotlinDetector;
@@ -30,6 +31,7 @@ record LeaderMethod(String beanName, Class<?> type, Method method) {
 
     static final String DISABLED = "-";
 
+    private static final Pattern QUOTES_OR_SPEL = Pattern.compile("^\\s*[\"'\\p{Pi}\\p{Pf}]|#\\{");
     private static final List<String> TRANSACTIONAL =
             List.of("org.springframework.transaction.annotation.Transactional", "jakarta.transaction.Transactional");
 
@@ -37,8 +39,9 @@ record LeaderMethod(String beanName, Class<?> type, Method method) {
         try {
             String key = environment.resolveRequiredPlaceholders(annotations().get(Leader.class).getString("value"));
             LockKey.of("", key);
-            require(!key.strip().startsWith("'") && !key.contains("#{"), "its key " + key + " is written in SpEL",
-                    "Write plain text without quotes, as in @Leader(\"relay\") or @Leader(\"${relay.key}\").");
+            require(!QUOTES_OR_SPEL.matcher(key).find(), "its key " + key + " is in quotes, or written in SpEL",
+                    "Write plain text without quotes, as in @Leader(\"relay\") or @Leader(\"${relay.key}\"). In a "
+                            + ".properties file, quotes become part of the value.");
             return key;
         } catch (IllegalArgumentException invalid) {
             throw refusal("its key is invalid: " + invalid.getMessage(),
