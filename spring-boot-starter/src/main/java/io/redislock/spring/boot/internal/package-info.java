@@ -12,8 +12,9 @@
  * </ol>
  *
  * <p>Beside them, {@code audit} checks that every annotated method really gets its lock, {@code connection} contains
- * the locks bean, {@code cache} implements single-flight caches, and {@code properties} explains mistakes in the
- * configuration.
+ * the locks bean, {@code jobs} runs each tick of a cron job once, {@code leader} implements {@code @Leader},
+ * {@code web} deals with HTTP, {@code cache} implements single-flight caches, and {@code properties} explains mistakes
+ * in the configuration.
  */
 @NullMarked
 package io.redislock.spring.boot.internal;

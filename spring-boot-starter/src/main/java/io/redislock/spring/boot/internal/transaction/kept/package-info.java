@@ -1,7 +1,7 @@
 /**
  * Makes a transaction the owner of the locks that are acquired inside it, through {@link ReactiveTransactionLocks} and
- * {@link BlockingTransactionLocks}. {@link CommitCheck} and {@link LostLockCommitVeto} decide whether each kind may
- * commit, by those locks and the ones around it.
+ * {@link BlockingTransactionLocks}. A transaction must not commit after losing one of those locks, or a lock around it.
+ * {@link CommitCheck} enforces that for reactive transactions, and {@link LostLockCommitVeto} for blocking ones.
  */
 @NullMarked
 package io.redislock.spring.boot.internal.transaction.kept;
