@@ -4,7 +4,6 @@ import static io.redislock.testsupport.Await.PATIENCE;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import io.lettuce.core.RedisClient;
-import io.lettuce.core.RedisURI;
 import io.redislock.LockUnavailableException;
 import io.redislock.reactor.FencedWrites;
 import io.redislock.reactor.ReactiveRedisLocks;
@@ -50,7 +49,8 @@ class RetryLoopTest {
     @ParameterizedTest
     @ValueSource(ints = {8, 1000})
     void closeEndsAndRunningWorkFinishesBesideLoops(int loops) {
-        ReactiveRedisLocks locks = deployment.locks(RedisURI.create(proxy.uri()));
+        ReactiveRedisLocks locks =
+                deployment.locks(ReactiveRedisLocks.builder(client).closeTimeout(Duration.ofSeconds(1)));
         Sinks.Empty<Void> lastStep = Sinks.empty();
         CompletableFuture<Void> begun = new CompletableFuture<>();
         CompletableFuture<String> running = locks.withLock(key, lock -> lastStep.asMono()
@@ -127,12 +127,42 @@ class RetryLoopTest {
         locks.close().block(PATIENCE);
         AtomicInteger heard = new AtomicInteger();
 
-        for (int call = 0; call < 100; call++) {
+        for (int call = 0; call < 1000; call++) {
             locks.acquire(key).doOnError(refusal -> heard.incrementAndGet()).onErrorComplete().subscribe().dispose();
         }
         locks.acquire(key).onErrorComplete().block(PATIENCE);
 
-        assertThat(heard).as("only a refusal that overtakes its cancel").hasValueLessThan(100);
+        assertThat(heard).as("only a refusal that comes before its cancel").hasValueLessThan(1000);
+    }
+
+    /** A JDBC transaction belongs to its thread. */
+    @Test
+    void fallbackUnderBlockStaysOnItsThread() {
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client));
+        locks.close().block(PATIENCE);
+
+        for (int call = 0; call < 200; call++) {
+            assertThat(locks.withLock(key, lock -> Mono.<Thread>empty())
+                    .onErrorResume(refusal -> Mono.just(Thread.currentThread())).block(PATIENCE))
+                    .isSameAs(Thread.currentThread());
+        }
+    }
+
+    @Test
+    void closingWaitsForTheFallbacksOfABatch() {
+        ReactiveRedisLocks locks = deployment.locks(ReactiveRedisLocks.builder(client).closeTimeout(PATIENCE));
+        Sinks.Empty<Void> firstItem = Sinks.empty();
+        CompletableFuture<Void> begun = new CompletableFuture<>();
+        AtomicInteger noted = new AtomicInteger();
+        Flux.range(0, 501).concatMap(item -> locks
+                .withLock(key + item, lock -> firstItem.asMono().doFirst(() -> begun.complete(null)))
+                .onErrorResume(refusal -> Mono.fromRunnable(noted::incrementAndGet))).subscribe();
+        assertThat(begun).succeedsWithin(PATIENCE);
+        CompletableFuture<Integer> notedAtClose = locks.close().then(Mono.fromSupplier(noted::get)).toFuture();
+
+        firstItem.tryEmitEmpty();
+
+        assertThat(notedAtClose).succeedsWithin(PATIENCE).isEqualTo(500);
     }
 
     private Map<String, Mono<?>> operationsOf(ReactiveRedisLocks locks) {

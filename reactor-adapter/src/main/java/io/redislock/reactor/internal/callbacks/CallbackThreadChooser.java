@@ -10,6 +10,7 @@ import io.redislock.reactor.internal.overload.AdmissionControl;
 import io.redislock.reactor.internal.store.OutageReporter;
 import io.redislock.reactor.internal.thread.Caller;
 import io.redislock.reactor.internal.thread.CallingThread;
+import io.redislock.reactor.internal.thread.Refusals;
 import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.EnclosingRequest;
@@ -35,7 +36,15 @@ import reactor.util.context.ContextView;
  *     through a method such as {@link #runHereOrOffload}.
  */
 public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler scheduler, LockListener listener,
-        OutageReporter outages, ShutdownPhaseTracker shutdown, AdmissionControl admission) {
+        OutageReporter outages, ShutdownPhaseTracker shutdown, AdmissionControl admission, Refusals refusals) {
+
+    /** Closing waits for postponed refusals, because a batch's fallbacks may follow. A loop uses up its timeout. */
+    public CallbackThreadChooser(TimeSource time, @Nullable Scheduler scheduler, LockListener listener,
+            OutageReporter outages, ShutdownPhaseTracker shutdown, AdmissionControl admission) {
+        this(time, scheduler, listener, outages, shutdown, admission, new Refusals(
+                signal -> time.applicationCodeExecutor().runAfterCallerHasReturned(delayClose(shutdown, signal)),
+                () -> admission.spareParallelCapacity() <= 0, time::nanoTime));
+    }
 
     /**
      * Emits false if the scheduler rejects the task. It need not offload, because the release has already chosen the
@@ -51,13 +60,13 @@ public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler schedul
      * cancelled, so a lock needs {@link #publishOrReleaseIfCancelled}.
      */
     public <T> Mono<T> publishOnScheduler(LockKey key, Mono<T> signals) {
-        return ThreadLocalRestoringSubscriber.publishInCallerContext(scheduler, admission.refusals(), caller ->
+        return ThreadLocalRestoringSubscriber.publishInCallerContext(scheduler, refusals, caller ->
                 new MonoLosslessPublishOn<>(signals, outcome -> deliverHereOrOffload(key, false, caller, outcome)));
     }
 
     public <T> Mono<T> publishOrReleaseIfCancelled(LockKey key,
             Supplier<? extends MonoDiscardOnCancel.Source<T>> sources) {
-        return ThreadLocalRestoringSubscriber.deferInCallerContext(scheduler, admission.refusals(), key.name(),
+        return ThreadLocalRestoringSubscriber.deferInCallerContext(scheduler, refusals, key.name(),
                 (on, subscriber) -> new MonoDiscardOnCancel<>(sources, deliveryToCurrentCaller(key, subscriber), on));
     }
 
@@ -153,6 +162,10 @@ public record CallbackThreadChooser(TimeSource time, @Nullable Scheduler schedul
     }
 
     private Runnable delayCloseUntilRun(Runnable task) {
+        return delayClose(shutdown, task);
+    }
+
+    private static Runnable delayClose(ShutdownPhaseTracker shutdown, Runnable task) {
         ShutdownPhaseTracker.PendingOperation pending = shutdown.delayClose();
         return () -> {
             Steps.run(task);

@@ -82,7 +82,7 @@ public final class Awaiter {
      * in a blocking subscriber.
      */
     private ThreadWait findBlock(Stream<StackFrame> frames) {
-        boolean endsInBlock = last.getClass().getName().startsWith(REACTOR + "Blocking");
+        boolean endsInBlock = SubscriberChain.isOfBlock(last);
         boolean direct = true;
         for (StackFrame frame : (Iterable<StackFrame>) frames::iterator) {
             if (isBlock(frame)) {

@@ -7,7 +7,6 @@ import io.redislock.internal.protocol.LockKey;
 import io.redislock.reactor.internal.overload.heap.HeapPressureCheck;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
-import io.redislock.reactor.internal.thread.Refusals;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.util.function.LongPredicate;
 import java.util.function.Supplier;
@@ -66,7 +65,6 @@ public final class AdmissionControl {
 
     private final LockStore store;
     private final LockListener listener;
-    private final Refusals refusals;
     private final long pendingLimit;
     private final boolean limitDependsOnHeap;
     private final Supplier<LongPredicate> heapChecks;
@@ -85,21 +83,16 @@ public final class AdmissionControl {
 
     /** @param maxPending the limit on pending calls, or {@code null} to derive it from the heap */
     public AdmissionControl(LockStore store, @Nullable Integer maxPending, LockListener listener, TimeSource time) {
-        this(store, maxPending, listener, time, HeapPressureCheck.nearlyFullCheckFactory(time));
+        this(store, maxPending, listener, HeapPressureCheck.nearlyFullCheckFactory(time));
     }
 
-    AdmissionControl(LockStore store, @Nullable Integer maxPending, LockListener listener, TimeSource time,
+    AdmissionControl(LockStore store, @Nullable Integer maxPending, LockListener listener,
             Supplier<LongPredicate> heapChecks) {
-        this.refusals = new Refusals(time.applicationCodeExecutor(), () -> spareParallelCapacity() <= 0);
         this.heapChecks = heapChecks;
         this.store = store;
         this.listener = listener;
         this.limitDependsOnHeap = maxPending == null;
         this.pendingLimit = maxPending == null ? Runtime.getRuntime().maxMemory() / HEAP_BYTES_PER_CALL : maxPending;
-    }
-
-    public Refusals refusals() {
-        return refusals;
     }
 
     public PendingCallCategory admit(LockKey key, LockOptions options, CallOrigin origin, int waitersForKey) {

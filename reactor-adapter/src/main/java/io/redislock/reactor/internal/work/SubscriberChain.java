@@ -61,6 +61,10 @@ public enum SubscriberChain {
         return type.startsWith("reactor.core.publisher.Lambda") || type.endsWith("$EventPublicationSubscriber");
     }
 
+    public static boolean isOfBlock(Object last) {
+        return last.getClass().getName().startsWith("reactor.core.publisher.Blocking");
+    }
+
     /** Returns the first link that matches, or else the last one that can be reached, which is not tested. */
     public Object walkUntil(Object start, Predicate<Object> sought) {
         Object link = start;

@@ -35,7 +35,7 @@ class AdmissionControlLincheckTest {
         private static final int LIMIT = 3;
 
         private final AdmissionControl admission = new AdmissionControl(null, LIMIT, new LockListener() { },
-                TimeSource.SYSTEM, () -> backlog -> false);
+                () -> backlog -> false);
         private final InFlightLimiter limiter = new InFlightLimiter(new StoppedTime(), 1, Runnable::run);
         private final AtomicInteger atServer = new AtomicInteger();
         private final AtomicInteger pending = new AtomicInteger();

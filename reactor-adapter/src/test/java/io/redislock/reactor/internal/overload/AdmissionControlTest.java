@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import io.redislock.LockListener;
 import io.redislock.reactor.internal.overload.AdmissionControl.CallOrigin;
 import io.redislock.reactor.internal.overload.AdmissionControl.PendingCallCategory;
-import io.redislock.reactor.internal.time.TimeSource;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
@@ -92,7 +91,7 @@ class AdmissionControlTest {
     }
 
     private AdmissionControl admission(@Nullable Integer maxPending) {
-        return new AdmissionControl(null, maxPending, new LockListener() { }, TimeSource.SYSTEM, () -> backlog -> {
+        return new AdmissionControl(null, maxPending, new LockListener() { }, () -> backlog -> {
             readings++;
             return heapFull;
         });

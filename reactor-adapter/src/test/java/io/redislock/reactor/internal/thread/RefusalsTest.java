@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /** The other thread runs nothing until a test lets it. */
@@ -11,13 +12,47 @@ class RefusalsTest {
 
     private final List<Runnable> postponed = new ArrayList<>();
     private boolean overloaded;
+    private long nanos;
     private int delivered;
-    private final Refusals refusals = new Refusals(new InlineOrOffloadExecutor() {
-        @Override
-        public void runAfterCallerHasReturned(Runnable signal) {
-            postponed.add(signal);
+    private final Refusals refusals = new Refusals(postponed::add, () -> overloaded, () -> nanos);
+
+    @BeforeEach
+    void beginStreak() {
+        refuse(Refusals.STREAK);
+        assertThat(postponed).isEmpty();
+        delivered = 0;
+    }
+
+    @Test
+    void gapEndsTheStreak() {
+        nanos += Refusals.GAP_THAT_ENDS_STREAK_NANOS;
+
+        refuse(Refusals.STREAK + 1);
+
+        assertThat(postponed).hasSize(1);
+    }
+
+    @Test
+    void postponementEndsTheStreakOfAThreadThatWasIdle() {
+        refuse(1);
+        nanos += LibraryThreads.POSTPONEMENT.toNanos();
+        postponed.remove(0).run();
+
+        refuse(Refusals.STREAK + 1);
+
+        assertThat(postponed).hasSize(1);
+    }
+
+    @Test
+    void eachBlockedCallerHasItsOwnStreak() {
+        Object caller = new Object();
+
+        for (int call = 0; call <= Refusals.STREAK; call++) {
+            refusals.deliver(() -> delivered++, () -> caller);
         }
-    }, () -> overloaded);
+
+        assertThat(delivered).isEqualTo(Refusals.STREAK);
+    }
 
     @Test
     void mostOfASurgeGoesToItsCallersDirectly() {
@@ -53,7 +88,7 @@ class RefusalsTest {
 
     private void refuse(int calls) {
         for (int call = 0; call < calls; call++) {
-            refusals.deliver(() -> delivered++);
+            refusals.deliver(() -> delivered++, () -> null);
         }
     }
 }

@@ -53,7 +53,8 @@ public class SpringRedisLocks implements ReactiveRedisLocks, SmartLifecycle, Ini
     private final LockOptions defaults;
     private final List<LockListener> listeners;
     private final LockInsideTransactionWarnings transactions = new LockInsideTransactionWarnings();
-    private final Refusals refusals = new Refusals(TimeSource.SYSTEM.applicationCodeExecutor(), () -> false);
+    private final Refusals refusals = new Refusals(
+            TimeSource.SYSTEM.applicationCodeExecutor()::runAfterCallerHasReturned, () -> false, System::nanoTime);
     private volatile @Nullable Long stoppingSinceNanos;
 
     /**
