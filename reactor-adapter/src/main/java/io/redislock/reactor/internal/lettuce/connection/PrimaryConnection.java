@@ -190,9 +190,12 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         return reason == null ? null : StoreFailure.withoutEffect(reason, null).loggedIf(true);
     }
 
-    /** Whether the search for a connection began so recently that a caller with this timeout may see it succeed. */
+    /**
+     * Whether the search for a connection began so recently that a caller with this timeout may see it succeed. A
+     * server that rejects writes does not count: it could grant a lock during the search, which refuses extensions.
+     */
     public boolean isOutageYoung(Duration timeout) {
-        return monitor.isOutageYoung(timeout);
+        return !refusing && monitor.isOutageYoung(timeout);
     }
 
     boolean isObstacleLogged() {
