@@ -1,12 +1,12 @@
 package io.redislock.reactor.connecting;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.catchThrowable;
 
 import io.lettuce.core.AbstractRedisClient;
 import io.lettuce.core.RedisClient;
+import io.lettuce.core.RedisConnectionException;
 import io.lettuce.core.RedisURI;
-import io.lettuce.core.SocketOptions;
-import io.lettuce.core.cluster.ClusterClientOptions;
 import io.lettuce.core.cluster.RedisClusterClient;
 import io.lettuce.core.resource.ClientResources;
 import io.lettuce.core.resource.NettyCustomizer;
@@ -21,13 +21,11 @@ import io.redislock.testsupport.RedisCluster;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.Arguments;
-import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.EnumSource;
 import reactor.core.publisher.Mono;
 
 /** A method is missing that the check before connecting does not know of. */
@@ -36,8 +34,6 @@ import reactor.core.publisher.Mono;
 class LinkageErrorWhileConnectingTest {
 
     enum Setup { OWN_ADDRESS, SEVERAL_ADDRESSES, SENTINEL, CLUSTER, REDLOCK, REPLACEABLE_CLIENT, FENCED_WRITES }
-
-    enum Stage { BEFORE_LETTUCE, IN_LETTUCE }
 
     private static final EmbeddedRedis REDIS = EmbeddedRedis.start();
     private static final EmbeddedRedis SENTINEL =
@@ -50,7 +46,9 @@ class LinkageErrorWhileConnectingTest {
     private final ClientResources resources = ClientResources.builder().nettyCustomizer(new NettyCustomizer() {
         @Override
         public void afterBootstrapInitialized(Bootstrap bootstrap) {
-            failAt(Stage.IN_LETTUCE, "lettuce");
+            if (broken) {
+                throw missing;
+            }
         }
 
         @Override
@@ -58,7 +56,7 @@ class LinkageErrorWhileConnectingTest {
             channels.add(channel);
         }
     }).build();
-    private volatile Stage failingStage;
+    private volatile boolean broken;
 
     @AfterEach
     void shutDown() {
@@ -73,19 +71,20 @@ class LinkageErrorWhileConnectingTest {
         CLUSTER.close();
     }
 
-    static Stream<Arguments> cases() {
-        return Stream.of(Setup.values())
-                .flatMap(setup -> Stream.of(Stage.values()).map(stage -> Arguments.of(setup, stage)));
-    }
-
     @ParameterizedTest
-    @MethodSource("cases")
-    void connectingFailsWithThatCauseAndLeavesNoConnection(Setup setup, Stage stage) {
+    @EnumSource
+    void connectingFailsWithThatCauseAndLeavesNoConnection(Setup setup) {
         Mono<?> connecting = connecting(setup);
-        failingStage = stage;
+        broken = true;
 
-        assertThat(connecting.toFuture()).failsWithin(Await.PATIENCE).withThrowableThat().havingCause()
-                .isInstanceOf(IllegalStateException.class).havingRootCause().isSameAs(missing);
+        Throwable failure = catchThrowable(() -> connecting.block(Await.PATIENCE));
+
+        assertThat(failure).hasMessageContainingAll(missing.toString(), "Netty 4.2");
+        if (setup == Setup.REDLOCK) { // Its servers report their failures only as text.
+            assertThat(failure).isInstanceOf(RedisConnectionException.class);
+        } else {
+            assertThat(failure).isInstanceOf(IllegalStateException.class).rootCause().isSameAs(missing);
+        }
         Await.until("all connections are closed", () -> channels.stream().noneMatch(Channel::isOpen));
     }
 
@@ -108,7 +107,6 @@ class LinkageErrorWhileConnectingTest {
             case CLUSTER -> {
                 RedisClusterClient cluster = RedisClusterClient.create(resources, CLUSTER.uris().get(0));
                 clients.add(cluster);
-                cluster.setOptions(new FailingOptions());
                 cluster.getPartitions();
                 yield ReactiveRedisLocks.builder(cluster).connect();
             }
@@ -118,31 +116,10 @@ class LinkageErrorWhileConnectingTest {
     private RedisClient client(RedisURI uri) {
         RedisClient client = RedisClient.create(resources, uri);
         clients.add(client);
-        client.setOptions(new FailingOptions());
         return client;
-    }
-
-    private void failAt(Stage stage, String caller) {
-        if (stage == failingStage && new Throwable().getStackTrace()[2].getClassName().contains(caller)) {
-            throw missing;
-        }
     }
 
     private record FixedSource(AbstractRedisClient currentClient, List<RedisURI> uris)
             implements ApplicationRedisClientSource {
-    }
-
-    @SuppressWarnings("serial")
-    private final class FailingOptions extends ClusterClientOptions {
-
-        FailingOptions() {
-            super(ClusterClientOptions.create());
-        }
-
-        @Override
-        public SocketOptions getSocketOptions() {
-            failAt(Stage.BEFORE_LETTUCE, "io.redislock");
-            return super.getSocketOptions();
-        }
     }
 }

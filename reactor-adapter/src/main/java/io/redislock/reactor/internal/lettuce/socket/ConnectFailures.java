@@ -51,7 +51,7 @@ public final class ConnectFailures {
     }
 
     /** Reactor throws linkage and VM errors instead of signalling them, so the subscriber would wait forever. */
-    static Exception toNonFatalException(Throwable failure) {
+    public static Exception toNonFatalException(Throwable failure) {
         Throwable linkage = findLinkageError(failure);
         if (linkage != null && !(failure instanceof WrongVersionException)) {
             return new WrongVersionException("Lettuce cannot connect: " + linkage + ". Check that its dependencies "
