@@ -55,8 +55,6 @@ public final class Refusals {
         waiting.incrementAndGet();
         postponement.accept(() -> {
             waiting.decrementAndGet();
-            // A thread that goes from one loop's refusal straight to the next has had no break.
-            endStreakAfter(LibraryThreads.POSTPONEMENT.toNanos(), nanoTime.getAsLong());
             signal.run();
         });
     }
@@ -67,7 +65,12 @@ public final class Refusals {
 
     private boolean isInStreak(Supplier<@Nullable Object> blockedCaller) {
         long now = nanoTime.getAsLong();
-        long[] streak = endStreakAfter(GAP_THAT_ENDS_STREAK_NANOS, now);
+        long[] streak = streaks.get();
+        // A thread that has sat out a postponement has had its break.
+        long gapNanos = streak[LENGTH] > STREAK ? LibraryThreads.POSTPONEMENT.toNanos() : GAP_THAT_ENDS_STREAK_NANOS;
+        if (now - streak[LAST_NANOS] >= gapNanos) {
+            streak[LENGTH] = 0;
+        }
         streak[LAST_NANOS] = now;
         Object caller = streak[LENGTH] < STREAK ? null : blockedCaller.get();
         if (caller != null && streak[BLOCKED_CALLER] != System.identityHashCode(caller)) {
@@ -75,13 +78,5 @@ public final class Refusals {
             streak[LENGTH] = 0;
         }
         return ++streak[LENGTH] > STREAK;
-    }
-
-    private long[] endStreakAfter(long gapNanos, long now) {
-        long[] streak = streaks.get();
-        if (now - streak[LAST_NANOS] >= gapNanos) {
-            streak[LENGTH] = 0;
-        }
-        return streak;
     }
 }

@@ -33,10 +33,10 @@ class RefusalsTest {
     }
 
     @Test
-    void postponementEndsTheStreakOfAThreadThatWasIdle() {
+    void threadThatHasSatOutAPostponementBeginsANewStreak() {
         refuse(1);
         nanos += LibraryThreads.POSTPONEMENT.toNanos();
-        postponed.remove(0).run();
+        postponed.clear(); // Another thread delivers it.
 
         refuse(Refusals.STREAK + 1);
 
