@@ -18,7 +18,6 @@ import java.util.stream.Stream;
 
 import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
-import org.springframework.core.KotlinDetector;
 import org.springframework.core.convert.TypeDescriptor;
 import org.springframework.expression.TypeConverter;
 import org.springframework.expression.spel.support.StandardTypeConverter;
@@ -188,10 +187,10 @@ final class KeyExpressionMistakeDetector implements TypeConverter {
         // The search is skipped without a sign of a value class. If the expression calls toString() itself, SpEL
         // converts nothing, and the only sign is the parenthesis of Kotlin's generated text.
         if (!String.join("", keys).contains("(")
-                && !anyConvertedTypeMatches(KotlinDetector::isInlineClass)) {
+                && !anyConvertedTypeMatches(KotlinValueClassKeyInspector::isValueClass)) {
             return List.of();
         }
-        return reachableObjects().filter(value -> KotlinDetector.isInlineClass(value.getClass()))
+        return reachableObjects().filter(value -> KotlinValueClassKeyInspector.isValueClass(value.getClass()))
                 .filter(box -> keys.stream().anyMatch(key -> key.contains(box.toString())))
                 .map(KotlinValueClassKeyInspector::new)
                 .flatMap(KotlinValueClassKeyInspector::fieldsWithDifferentToString)

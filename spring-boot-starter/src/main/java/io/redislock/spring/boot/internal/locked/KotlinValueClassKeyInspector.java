@@ -7,6 +7,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
 
+import kotlin.jvm.JvmInline;
 import org.springframework.core.KotlinDetector;
 import org.springframework.core.NativeDetector;
 import org.springframework.util.ReflectionUtils;
@@ -21,13 +22,18 @@ import org.springframework.util.ReflectionUtils;
  */
 record KotlinValueClassKeyInspector(Object box) {
 
+    /** Spring has such a method, but an unsupported older version would then start, and fail every call. */
+    static boolean isValueClass(Class<?> type) {
+        return KotlinDetector.isKotlinType(type) && type.isAnnotationPresent(JvmInline.class);
+    }
+
     /** Finds the value class of a part of a key such as {@code #id} or {@code #order?.id}, if it has one. */
     static Optional<Class<?>> findDeclaredValueClass(Method method, Map<String, Integer> positions, String part) {
         List<String> path = List.of(part.split("^#|\\??\\."));
         Integer position = path.size() > 1 && path.get(0).isEmpty() ? positions.get(path.get(1)) : null;
         return position == null || !ParameterNames.isKnownToKotlin(method) || NativeDetector.inNativeImage()
                 ? Optional.empty() : ParameterNames.Kotlin.classOf(method, position, path.subList(2, path.size()))
-                        .filter(KotlinDetector::isInlineClass);
+                        .filter(KotlinValueClassKeyInspector::isValueClass);
     }
 
     /** Kotlin compiles the {@code toString()} of a value class to a static method of the underlying value. */
