@@ -166,7 +166,7 @@ final class LockedBeanChecks {
                     + call.lock().normalizedKeyExpressions() + " may be another lock, which it does not take",
                     throughProxy
                     + " If the keys can be equal, also set reentrant = true on it, or the call waits for its own "
-                    + "caller. Or let the caller lock that key too, with options at least as strict, and pass on the "
+                    + "caller. Or add its key to the caller's keys, with options at least as strict, and pass on the "
                     + "caller's own parameters unchanged." + withoutAnnotation);
         }
     }
