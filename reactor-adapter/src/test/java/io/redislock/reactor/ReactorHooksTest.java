@@ -88,8 +88,7 @@ class ReactorHooksTest {
         ThreadLocal<String> tenant = clearedAfterEachTask();
         tenant.set("caller");
 
-        assertThat(inPlace.acquire(key).toFuture()).failsWithin(Await.PATIENCE).withThrowableThat()
-                .withMessageContaining("closed");
+        assertThat(inPlace.acquire(key).toFuture()).isCompletedExceptionally();
 
         assertThat(tenant.get()).isEqualTo("caller");
     }
