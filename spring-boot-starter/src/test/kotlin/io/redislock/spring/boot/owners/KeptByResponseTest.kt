@@ -164,13 +164,16 @@ internal open class KeptByResponseTest {
     @Test
     fun callsInTheBodyRunInOrderAndKeepTheirMinimumHold() {
         val key = newKey()
-        val inOrder = Flux.range(0, 10).flatMap { n ->
-            locks.withLock(key) { Mono.just("$n").delayElement(Duration.ofMillis(2)) }
+        val begun = CopyOnWriteArrayList<Int>()
+        // Plain flatMap can reorder the results that wait for the response's demand.
+        val inOrder = Flux.range(0, 10).flatMapSequential { n ->
+            locks.withLock(key) { Mono.just("$n").doFirst { begun.add(n) }.delayElement(Duration.ofMillis(2)) }
         }
         val mail = locks.withLock(key, locks.defaults().noWait().holdAtLeast(Duration.ofMinutes(1))) { Mono.just("m") }
         val body = inOrder.concatWith(mail.onErrorComplete().repeat(2))
 
         assertThat(send(reports.publisher(key, body)).get().body()).isEqualTo("0123456789m")
+        assertThat(begun).containsExactlyElementsOf(0..9)
         assertThat(locks.acquire(key, locks.defaults().noWait()).block()).isNull()
     }
 
