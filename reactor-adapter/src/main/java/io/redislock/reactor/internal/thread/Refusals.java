@@ -15,8 +15,8 @@ import org.jspecify.annotations.Nullable;
  * fallback may need that thread's transaction, and a batch of fallbacks must not pause for each item.
  *
  * <p>Postponed errors must not pile up in a surge. So if many are waiting, or the process is overloaded, most go to
- * their callers directly, which also slows those down. One in {@value #SAMPLE_INTERVAL} is still postponed, and that
- * is enough to interrupt a loop.
+ * their callers directly, which also slows those down. A sample is still postponed, which is enough to interrupt a
+ * loop.
  */
 public final class Refusals {
 
@@ -24,20 +24,21 @@ public final class Refusals {
     /** This is the default concurrency of {@code flatMap}, which pauses only when all its calls are waiting. */
     static final int MAX_WAITING = 256;
     static final int SAMPLE_INTERVAL = 16;
+    static final int SAMPLE_INTERVAL_IN_OVERLOAD = 256;
     /** It is long, because a loop may log each refusal. */
     static final long GAP_THAT_ENDS_STREAK_NANOS = TimeUnit.MILLISECONDS.toNanos(50);
 
     private static final int LENGTH = 0;
-    private static final int LAST_NANOS = 1;
+    private static final int END_NANOS = 1;
     private static final int BLOCKED_CALLER = 2;
+    private static final int UNTIL_SAMPLE = 3;
 
     /** The value is an array, so that an application's thread does not keep the library's class loader. */
-    private final ThreadLocal<long[]> streaks = ThreadLocal.withInitial(() -> new long[3]);
+    private final ThreadLocal<long[]> streaks = ThreadLocal.withInitial(() -> new long[4]);
     private final Consumer<Runnable> postponement;
     private final BooleanSupplier overloaded;
     private final LongSupplier nanoTime;
     private final AtomicInteger waiting = new AtomicInteger();
-    private final AtomicInteger surplus = new AtomicInteger();
 
     /** @param postponement ends in {@link InlineOrOffloadExecutor#runAfterCallerHasReturned} */
     public Refusals(Consumer<Runnable> postponement, BooleanSupplier overloaded, LongSupplier nanoTime) {
@@ -48,10 +49,13 @@ public final class Refusals {
 
     /** @param blockedCaller finds the subscriber of {@code block()}, if the call has one. Each has its own streak. */
     public void deliver(Runnable signal, Supplier<@Nullable Object> blockedCaller) {
-        if (!isInStreak(blockedCaller) || isCrowded() && surplus.incrementAndGet() % SAMPLE_INTERVAL != 0) {
+        long[] streak = currentStreak();
+        if (++streak[LENGTH] <= STREAK || isLeftOutOfSample(streak) || beginsOwnStreak(streak, blockedCaller.get())) {
             signal.run();
             return;
         }
+        // A thread that sits out the postponement has had its break.
+        streak[END_NANOS] = nanoTime.getAsLong() + LibraryThreads.POSTPONEMENT.toNanos();
         waiting.incrementAndGet();
         postponement.accept(() -> {
             waiting.decrementAndGet();
@@ -59,24 +63,32 @@ public final class Refusals {
         });
     }
 
-    private boolean isCrowded() {
-        return waiting.get() >= MAX_WAITING || overloaded.getAsBoolean();
-    }
-
-    private boolean isInStreak(Supplier<@Nullable Object> blockedCaller) {
+    private long[] currentStreak() {
         long now = nanoTime.getAsLong();
         long[] streak = streaks.get();
-        // A thread that has sat out a postponement has had its break.
-        long gapNanos = streak[LENGTH] > STREAK ? LibraryThreads.POSTPONEMENT.toNanos() : GAP_THAT_ENDS_STREAK_NANOS;
-        if (now - streak[LAST_NANOS] >= gapNanos) {
+        if (now - streak[END_NANOS] >= 0) {
             streak[LENGTH] = 0;
+            streak[UNTIL_SAMPLE] = 0;
         }
-        streak[LAST_NANOS] = now;
-        Object caller = streak[LENGTH] < STREAK ? null : blockedCaller.get();
-        if (caller != null && streak[BLOCKED_CALLER] != System.identityHashCode(caller)) {
-            streak[BLOCKED_CALLER] = System.identityHashCode(caller);
-            streak[LENGTH] = 0;
+        streak[END_NANOS] = now + GAP_THAT_ENDS_STREAK_NANOS;
+        return streak;
+    }
+
+    /** The load is read only once for each sample, because that takes a monitor that all calls need. */
+    private boolean isLeftOutOfSample(long[] streak) {
+        if (streak[UNTIL_SAMPLE] == 0) {
+            streak[UNTIL_SAMPLE] = overloaded.getAsBoolean() ? SAMPLE_INTERVAL_IN_OVERLOAD
+                    : waiting.get() >= MAX_WAITING ? SAMPLE_INTERVAL : 1;
         }
-        return ++streak[LENGTH] > STREAK;
+        return --streak[UNTIL_SAMPLE] > 0;
+    }
+
+    private static boolean beginsOwnStreak(long[] streak, @Nullable Object blockedCaller) {
+        if (blockedCaller == null || streak[BLOCKED_CALLER] == System.identityHashCode(blockedCaller)) {
+            return false;
+        }
+        streak[BLOCKED_CALLER] = System.identityHashCode(blockedCaller);
+        streak[LENGTH] = 1;
+        return true;
     }
 }

@@ -81,7 +81,7 @@ class RefusalsTest {
     void overloadedProcessPostponesOnlyASample() {
         overloaded = true;
 
-        refuse(3 * Refusals.SAMPLE_INTERVAL);
+        refuse(3 * Refusals.SAMPLE_INTERVAL_IN_OVERLOAD);
 
         assertThat(postponed).hasSize(3);
     }
