@@ -72,7 +72,9 @@ internal class TickOutcomesTest : JobInstances() {
         assertThat(starts.map { it.count() }).containsExactly(1.0, 0.0)
         assertThat(winner.outcomes()).isEmpty()
         winner.context.close()
-        Await.until("it is logged") { "The lock \"job\" was lost" in FlushedLog.read(log) }
+        // Of two locks, the first loss can end the work, which then releases the other before closing reaches it.
+        val loss = Regex("The lock \"(job|other)\" was lost after \\d+ ms: CLOSED")
+        Await.until("it is logged") { loss in FlushedLog.read(log) }
     }
 
     @Test
