@@ -76,7 +76,8 @@ class KeepAliveTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"service-file", "handler-file", "handler-stream", "work-stream", "work-write", "filter"})
+    @ValueSource(strings = {"service-file", "handler-file", "handler-stream", "work-stream", "work-write",
+        "work-write-nothing", "filter"})
     void connectionGoesOnAfterALockedDownload(String form) throws IOException {
         String key = UUID.randomUUID().toString();
         heldAfterChain.put(key, new CompletableFuture<>());
@@ -84,7 +85,7 @@ class KeepAliveTest {
                 application.getEnvironment().getRequiredProperty("local.server.port", Integer.class))) {
             client.setSoTimeout((int) Await.PATIENCE.toMillis());
 
-            get(client, "/" + form + "?key=" + key, CONTENT);
+            get(client, "/" + form + "?key=" + key, form.endsWith("nothing") ? "" : CONTENT);
             get(client, "/cheap", "pong");
             get(client, "/cheap", "pong");
         }
@@ -113,6 +114,8 @@ class KeepAliveTest {
             case "/handler-stream" -> downloads.respond(key, sized.body(BodyInserters.fromDataBuffers(buffers)));
             case "/work-stream" -> sized.body(BodyInserters.fromDataBuffers(locks.withLockMany(key, lock -> buffers)));
             case "/work-write" -> sized.body((out, context) -> locks.withLock(key, lock -> out.writeWith(buffers)));
+            case "/work-write-nothing" -> ServerResponse.ok().contentLength(0)
+                    .body((out, context) -> locks.withLock(key, lock -> out.writeWith(Flux.empty())));
             case "/filter" -> ServerResponse.ok().bodyValue(new FileSystemResource(file));
             default -> ServerResponse.ok().bodyValue("pong");
         };

@@ -20,7 +20,10 @@ final class KeepAlive {
     private KeepAlive() {
     }
 
-    /** Call this before the response has ended, when the request still has its channel. */
+    /**
+     * Call this before the response has ended, when the request still has its channel. Call it whatever the headers
+     * say, because Reactor Netty sets the length of a single buffer itself.
+     */
     static void resumeReadingAfter(ServerHttpRequest request) {
         if (ServerHttpRequestDecorator.<Object>getNativeRequest(request) instanceof ChannelOperations<?, ?> open) {
             Channel channel = open.channel();

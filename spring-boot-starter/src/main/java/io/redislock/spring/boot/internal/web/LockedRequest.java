@@ -118,7 +118,7 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
      * because Spring 6 labels any stream of buffers {@code text/event-stream}.
      */
     void onCommit() {
-        if (calledLock.get() && DisconnectRule.isOnNetty(response) && response.getHeaders().getContentLength() > 0) {
+        if (calledLock.get() && DisconnectRule.isOnNetty(response)) {
             KeepAlive.resumeReadingAfter(rule.request());
         }
         writingFile = response.getHeaders().getFirst(HttpHeaders.ACCEPT_RANGES) != null;
