@@ -71,10 +71,35 @@ class RefusalsTest {
         refuse(Refusals.MAX_WAITING);
         postponed.forEach(Runnable::run);
         postponed.clear();
+        nanos += Refusals.SLICE_NANOS;
+        refuse(Refusals.STREAK);
 
         refuse(Refusals.MAX_WAITING);
 
         assertThat(postponed).hasSize(Refusals.MAX_WAITING);
+    }
+
+    @Test
+    void soleBatchGoesOnForASliceAfterItsPostponement() {
+        refuse(1);
+        postponed.remove(0).run();
+
+        refuse(1000);
+        assertThat(postponed).isEmpty();
+
+        nanos += Refusals.SLICE_NANOS;
+        refuse(1);
+        assertThat(postponed).hasSize(1);
+    }
+
+    @Test
+    void batchGetsNoSliceWhileAnotherWaits() {
+        refuse(2);
+        postponed.remove(0).run();
+
+        refuse(1);
+
+        assertThat(postponed).hasSize(2);
     }
 
     @Test
