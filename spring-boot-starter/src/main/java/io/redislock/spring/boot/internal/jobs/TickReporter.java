@@ -63,7 +63,8 @@ final class TickReporter {
         if (oncePerMinute.tryAcquire("stuck")) {
             LOG.error("The job {} is missing its runs, because at least three triggers in a row have counted as its "
                     + "tick {}, which runs only once. The scheduler probably reads the cron in another time zone "
-                    + "than its clock reports. Set zone in @Scheduled. This is logged once a minute", job, due);
+                    + "than its clock reports. Set zone in @Scheduled. To run a job by hand, call the bean's method "
+                    + "instead of its ScheduledTask. This is logged once a minute", job, due);
         }
     }
 
