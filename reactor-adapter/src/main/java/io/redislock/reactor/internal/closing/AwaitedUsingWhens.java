@@ -19,8 +19,9 @@ import reactor.util.context.ContextView;
  */
 public final class AwaitedUsingWhens {
 
+    /** It starts small, because it usually stays empty. */
     @GuardedBy("this")
-    private final Map<Object, BooleanSupplier> awaitedBySubscriber = new IdentityHashMap<>();
+    private final Map<Object, BooleanSupplier> awaitedBySubscriber = new IdentityHashMap<>(1);
     private volatile boolean recording;
     private volatile boolean admittedAny;
 
