@@ -15,6 +15,7 @@ import io.redislock.reactor.internal.store.OutageReporter.CallKind;
 import io.redislock.reactor.internal.store.OwnedKey;
 import io.redislock.reactor.internal.store.SharedKeyCommandBatcher;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.time.AggregatedWarning;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import java.util.concurrent.atomic.AtomicInteger;

@@ -1,8 +1,7 @@
-package io.redislock.reactor.internal.releasing;
+package io.redislock.reactor.internal.time;
 
 import com.google.errorprone.annotations.concurrent.GuardedBy;
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
