@@ -19,7 +19,7 @@ import reactor.util.context.ContextView;
  * between may drop it.
  *
  * <p>A loss does not stop that work, so the implied maximum hold does not apply to it. It limits only the clean-up, and
- * work in a request, whose client may have stalled.
+ * work in a WebFlux request or the stream of an MVC handler, whose client may have stalled or left.
  *
  * <p>{@code usingWhen} leaves no trace in the context, so it is found in the chain of subscribers. The subscribers of
  * its work lead past the one that is sought here, so a lock that the work acquires stays bare.
@@ -28,6 +28,7 @@ public final class ReactorUsingWhen {
 
     private static final String OF_MONO = "reactor.core.publisher.MonoUsingWhen$ResourceSubscriber";
     private static final String OF_FLUX = "reactor.core.publisher.FluxUsingWhen$ResourceSubscriber";
+    private static final String OF_MVC = "org.springframework.web.servlet.mvc.method.annotation.ReactiveTypeHandler$";
 
     /** It is weak because it leads to the handle, which a lease must not keep reachable. */
     private final WeakReference<Scannable> resourceSubscriber;
@@ -105,10 +106,18 @@ public final class ReactorUsingWhen {
 
     /** A job that a request has started may have the request's context, but does not depend on its client. */
     private boolean isInRequest() {
-        return resourceSubscriber.get() instanceof CoreSubscriber<?> subscriber
-                && subscriber.currentContext().hasKey(EnclosingRequest.Provider.class)
-                && !SubscriberChain.isJob(
-                        SubscriberChain.DOWNSTREAM.walkUntil(subscriber, EnclosingRequest.Provider.class::isInstance));
+        if (!(resourceSubscriber.get() instanceof CoreSubscriber<?> subscriber)) {
+            return false;
+        }
+        Object last = SubscriberChain.DOWNSTREAM.walkUntil(subscriber, EnclosingRequest.Provider.class::isInstance);
+        return subscriber.currentContext().hasKey(EnclosingRequest.Provider.class) ? !SubscriberChain.isJob(last)
+                : isStreamOfMvcHandler(last.getClass().getName());
+    }
+
+    /** Spring MVC leaves no trace in the context. It has one subscriber for a result and a stream that it collects. */
+    private boolean isStreamOfMvcHandler(String lastSubscriber) {
+        return lastSubscriber.startsWith(OF_MVC)
+                && (kind != WorkKind.SINGLE_RESULT || lastSubscriber.endsWith("EmitterSubscriber"));
     }
 
     private static boolean awaitsResource(Object subscriber) {
