@@ -4,6 +4,7 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.closing.Drain;
 import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import io.redislock.reactor.internal.holding.HeldLease;
+import io.redislock.reactor.internal.holding.KeysLeftAtClose;
 import io.redislock.reactor.internal.inspection.LocalHolds;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.waiting.LockTable;
@@ -30,12 +31,14 @@ record LocksCloser(ShutdownPhaseTracker shutdown, LockTable table, LocalHolds ho
                 : time.delayThenLeaveTimerThread(drain.forStreams())
                         .concatWith(time.delayThenLeaveTimerThread(Drain.CHECK_INTERVAL).repeat())
                         .any(due -> tryStopAwaitingStreams()).subscribe();
-        return shutdown.drainAndClose(drain.timeout(), settings.closeTimeout(), () -> onStartOfPhase(drain))
-                .doOnTerminate(streams::dispose);
+        KeysLeftAtClose keysLeft = new KeysLeftAtClose();
+        return shutdown.drainAndClose(drain.timeout(), settings.closeTimeout(), () -> onStartOfPhase(drain, keysLeft))
+                .doOnTerminate(streams::dispose).then(keysLeft.shorten(time));
     }
 
-    private void onStartOfPhase(Drain drain) {
+    private void onStartOfPhase(Drain drain, KeysLeftAtClose keysLeft) {
         if (shutdown.isClosed()) {
+            keysLeft.record(holds.heldLeases());
             warnOfUnfinishedWork(drain);
         } else {
             onStartOfDrain(drain);

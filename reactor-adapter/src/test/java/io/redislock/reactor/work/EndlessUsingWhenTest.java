@@ -6,6 +6,7 @@ import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.work.EnclosingRequest;
+import io.redislock.reactor.support.FaultyLockStore;
 import io.redislock.reactor.support.LoggedLines;
 import io.redislock.reactor.support.VirtualLocks;
 import java.time.Duration;
@@ -15,6 +16,7 @@ import java.util.function.Function;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
@@ -127,20 +129,80 @@ class EndlessUsingWhenTest {
         assertThat(log.with("ERROR")).singleElement().asString().contains("still runs");
     }
 
-    @Test
-    void closingLeavesTheKeyToExpire() {
-        start(LockOptions.defaults(), lock -> relay());
+    @ParameterizedTest
+    @ValueSource(ints = {30, 3600})
+    void closingShortensTheKeyToFiveSeconds(int expirySeconds) {
+        start(LockOptions.defaults().expiry(Duration.ofSeconds(expirySeconds)), lock -> relay());
 
         CompletableFuture<Void> closed = locks.close().toFuture();
         virtual.pass(Duration.ofSeconds(10));
 
         assertThat(closed).isCompleted();
         assertThat(running).hasValue(1);
-        assertThat(virtual.store.value("key")).isPresent();
         assertThat(log.with("to expire")).singleElement().asString()
                 .contains("\"key\"", "RedisLock.usingWhen", "whileLeader", "@Leader");
-        virtual.pass(Duration.ofSeconds(25));
-        assertThat(virtual.store.value("key")).isEmpty();
+        assertKeyExpiresIn(Duration.ofSeconds(5));
+    }
+
+    @Test
+    void closingWithoutTimeoutsShortensTheKeyToo() {
+        ReactiveRedisLocks hasty = virtual.configured(builder -> builder.drainTimeout(Duration.ZERO)
+                .closeTimeout(Duration.ZERO));
+        pipelines.add(Flux.usingWhen(hasty.acquire("key"), lock -> relay(), RedisLock::release).subscribe());
+
+        hasty.close().subscribe();
+
+        assertKeyExpiresIn(Duration.ofSeconds(5));
+    }
+
+    @Test
+    void closingShortensTheKeyOfACleanUpThatHangs() {
+        pipelines.add(Flux.usingWhen(locks.acquire("key"), lock -> relay().takeUntilOther(
+                lock.lost().delayElement(Duration.ofSeconds(1))), lock -> Mono.never()).subscribe());
+
+        locks.close().subscribe();
+        virtual.pass(Duration.ofSeconds(10));
+
+        assertKeyExpiresIn(Duration.ofSeconds(5));
+    }
+
+    @Test
+    void renewalThatIsAnsweredAfterTheDrainDoesNotFreeTheKey() {
+        start(LockOptions.defaults(), lock -> relay());
+        virtual.pass(Duration.ofMillis(5100));
+        virtual.store.latency(Duration.ofMillis(1500));
+
+        locks.close().subscribe();
+        virtual.pass(Duration.ofSeconds(10));
+
+        assertThat(virtual.store.prolongations()).isOne();
+        assertKeyExpiresIn(Duration.ofSeconds(5));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"12, 0, 0, 2", "60, 40, 0, 30", "60, 0, 20, 20", "60, 12, 1, 5", "60, 600, 0, 50", "60, 0, 600, 50"})
+    void closingNeitherLengthensTheKeyNorCutsItsMinimumHold(int expiry, int holdAtLeast, int holdAfter, int left) {
+        start(LockOptions.defaults().noRenewal().expiry(Duration.ofSeconds(expiry))
+                .holdAtLeast(Duration.ofSeconds(holdAtLeast)).holdAfter(Duration.ofSeconds(holdAfter)),
+                lock -> relay());
+
+        locks.close().subscribe();
+        virtual.pass(Duration.ofSeconds(10));
+
+        assertKeyExpiresIn(Duration.ofSeconds(left));
+    }
+
+    @Test
+    void closingWaitsASecondAtMostToShortenAKey() {
+        start(LockOptions.defaults().expiry(HOUR).commandTimeout(HOUR), lock -> relay());
+        CompletableFuture<Void> closed = locks.close().toFuture();
+        virtual.pass(Duration.ofSeconds(9));
+        virtual.store.faults(FaultyLockStore.Fault.NO_REPLY);
+
+        virtual.pass(Duration.ofSeconds(2));
+
+        assertThat(virtual.store.faultsLeft()).isZero();
+        assertThat(closed).isCompleted();
     }
 
     @ParameterizedTest
@@ -158,18 +220,6 @@ class EndlessUsingWhenTest {
         assertThat(virtual.store.value("key")).isEmpty();
         virtual.pass(Duration.ofSeconds(10));
         assertThat(log.with("usingWhen")).isEmpty();
-    }
-
-    @Test
-    void closingReleasesALeaseWithOverAMinuteLeft() {
-        start(LockOptions.defaults().expiry(HOUR), lock -> relay());
-
-        CompletableFuture<Void> closed = locks.close().toFuture();
-        virtual.pass(Duration.ofSeconds(5));
-
-        assertThat(closed).isCompleted();
-        assertThat(virtual.store.value("key")).isEmpty();
-        assertThat(log.with("over a minute")).singleElement().asString().contains("\"key\"", "whileLeader");
     }
 
     @Test
@@ -221,6 +271,13 @@ class EndlessUsingWhenTest {
 
         assertThat(stream).failsWithin(Duration.ZERO).withThrowableThat().havingCause()
                 .isInstanceOf(LockLostException.class).withMessageContainingAll("autoRenew", "whileLeader", "@Leader");
+    }
+
+    private void assertKeyExpiresIn(Duration left) {
+        virtual.pass(left.minusMillis(1));
+        assertThat(virtual.store.value("key")).isPresent();
+        virtual.pass(Duration.ofMillis(2));
+        assertThat(virtual.store.value("key")).isEmpty();
     }
 
     private void start(LockOptions options, Function<RedisLock, Flux<Long>> work) {

@@ -91,10 +91,6 @@ public final class ShutdownPhaseTracker {
         return closed;
     }
 
-    public void onTermination(Runnable task) {
-        termination.asMono().subscribe(null, null, task);
-    }
-
     public boolean isTerminated() {
         return terminated;
     }

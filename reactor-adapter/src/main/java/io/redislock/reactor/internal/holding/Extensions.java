@@ -22,6 +22,7 @@ import io.redislock.reactor.internal.store.Unavailable;
 import io.redislock.reactor.internal.time.Durations;
 import io.redislock.reactor.internal.work.CallContext;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.Queue;
 import java.util.concurrent.atomic.AtomicIntegerFieldUpdater;
 import java.util.function.Supplier;
@@ -49,6 +50,7 @@ final class Extensions {
 
     private static final AtomicIntegerFieldUpdater<Extensions> STEPS =
             AtomicIntegerFieldUpdater.newUpdater(Extensions.class, "steps");
+    private static final Optional<LockLoss> CLOSED = Optional.of(LockLoss.CLOSED);
 
     private final HeldLeaseState held;
     private final LeaseExpiryAndMaxHoldTimer time;
@@ -271,8 +273,8 @@ final class Extensions {
                         signals.runOffTimerThread(() -> signals.listener().extended(held.options().name(), held.key()));
                         return true;
                     }
-                    if (held.lease().state() == LockState.LOST) {
-                        // The server has prolonged it in vain.
+                    if (held.lease().state() == LockState.LOST && !held.lease().loss().equals(CLOSED)) {
+                        // The server has prolonged it in vain. Closing keeps the key for work that still runs.
                         releases.releaseInBackground(held.ownedKey(), expiry, context);
                     }
                     return false;

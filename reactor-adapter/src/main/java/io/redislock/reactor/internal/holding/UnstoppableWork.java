@@ -1,7 +1,6 @@
 package io.redislock.reactor.internal.holding;
 
 import io.redislock.internal.protocol.WireText;
-import io.redislock.reactor.internal.closing.ShutdownPhaseTracker;
 import java.time.Duration;
 
 import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
@@ -13,8 +12,6 @@ import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
 final class UnstoppableWork {
 
     private static final Duration TIME_TO_STOP = Duration.ofSeconds(1);
-    /** A longer lease would block its key long after a deployment. */
-    private static final Duration LONGEST_LEFT_TO_EXPIRE = Duration.ofMinutes(1);
     private static final String REMEDY = "Reactor's usingWhen does not stop its work at a loss. For work that ends, "
             + "use RedisLock.usingWhen. For work that does not, elect a leader with whileLeader, or with @Leader in "
             + "Spring Boot";
@@ -33,22 +30,10 @@ final class UnstoppableWork {
         }
     }
 
-    /** Returns whether closing must leave the release to such work. The key expires if that does not end in time. */
-    static boolean keepsKeyAtClose(HeldLeaseState closed, ShutdownPhaseTracker shutdown) {
-        if (!closed.holders().hasUnstoppableWork()) {
-            return false;
+    static void reportIfItOutlivesClosing(HeldLeaseState closed) {
+        if (closed.holders().hasUnstoppableWork()) {
+            LOCK_LOG.warn("Closing leaves the lock {} to expire, because its work still runs. {}",
+                    WireText.shown(closed.key()), REMEDY);
         }
-        if (closed.lease().validity().remaining(closed.clock()).compareTo(LONGEST_LEFT_TO_EXPIRE) > 0) {
-            LOCK_LOG.warn("Closing releases the lock {} although its work still runs, because its lease has over a "
-                    + "minute left. {}", WireText.shown(closed.key()), REMEDY);
-            return false;
-        }
-        shutdown.onTermination(() -> {
-            if (closed.holders().hasUnstoppableWork()) {
-                LOCK_LOG.warn("Closing leaves the lock {} to expire, because its work still runs. {}",
-                        WireText.shown(closed.key()), REMEDY);
-            }
-        });
-        return true;
     }
 }
