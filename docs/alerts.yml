@@ -144,3 +144,23 @@ groups:
         annotations:
           summary: "The job {{ $labels.task }} was due over an hour ago, and has not succeeded on any instance"
           runbook_url: runbook.md#check-a-cron-tick
+
+  - name: redislock-leaders
+    rules:
+      - alert: LeaderNotWorking
+        # Each subquery has 30 steps. The first needs two thirds of them without a leader. The second needs a failure in
+        # the two minutes before each. A method that no instance reports any more has been removed.
+        # An instance of an older version has no gauge, so add this rule once none of them can lead.
+        expr: |
+          (
+            count_over_time((max by (namespace, job, task) (redislock_leader) == 0)[5m:10s]) >= 20
+            or count_over_time(
+              (sum by (namespace, job, task) (increase(redislock_leader_terms_total{outcome="failed"}[2m])) > 0)[5m:10s]
+            ) >= 30
+          )
+          and on (namespace, job, task) redislock_leader
+        labels:
+          severity: critical
+        annotations:
+          summary: "For five minutes, {{ $labels.task }} has mostly had no leader, or has kept failing"
+          runbook_url: leaders.md#monitoring

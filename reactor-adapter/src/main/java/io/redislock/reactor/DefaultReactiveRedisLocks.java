@@ -81,7 +81,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
         this.leases = new LeaseServices(store, tokens, time, closing, signals, table, notes,
                 settings.fencingRetention());
         this.engine = new EngineClockAndStatus(time, admission::spareParallelCapacity,
-                closing::mustRejectAcquisition);
+                closing::mustRejectAcquisition, settings.drainTimeout());
         this.scheduler = settings.scheduler();
         this.keyPrefix = settings.keyPrefix();
         this.defaults = settings.defaults();

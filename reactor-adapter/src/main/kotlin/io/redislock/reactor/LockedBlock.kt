@@ -28,6 +28,7 @@ import reactor.core.Disposables
 import reactor.core.publisher.Flux
 import reactor.core.publisher.Mono
 import reactor.core.publisher.Sinks
+import reactor.util.context.Context
 
 /**
  * Acquires a lock, and takes a suspending block through the [WorkProtocol]. It is not `withLock` around `mono { }`:
@@ -54,24 +55,26 @@ internal suspend fun <T> Mono<RedisLock>.thenLocked(
     val caller = currentCoroutineContext()
     // This is decided here, because nothing may fail between the block and the release.
     val success = if (caller.hasTurns()) WorkEnd.ON_ALL_THREADS else WorkEnd.ON_THIS_THREAD
-    val finishOnCancel = options.isFinishOnCancel
     val scope = WorkScope(caller.reactor())
     val lock = checkNotNull(contextWrite(scope::contextForAcquisition).awaitLock()) { "busy is an error here" }
     val steps = WorkProtocol(scope, SingleLockGuard(lock), options, caller.reactor())
     val released = Sinks.empty<Unit>()
     steps.begin({ !caller.isActive }) { if (it == null) released.tryEmitEmpty() else released.tryEmitError(it) }
-    val running = scope.deferRelease { lock.loss().isPresent || (!finishOnCancel && caller[Job]?.isCancelled == true) }
+    val running = scope.deferRelease {
+        lock.loss().isPresent || (caller[Job]?.isCancelled == true && !steps.finishesOnCancel())
+    }
     var result: T? = null // A cancel or a loss can replace it after the block has returned.
     val work: suspend CoroutineScope.() -> T = { block(lock).also { if (!stream) result = it } }
     val outcome =
         runCatching {
             steps.joinRequest(!stream)?.awaitValue()
-            withReactorContext(scope.contextForWork(caller.reactor())) {
-                if (finishOnCancel) {
+            val context = scope.contextForWork(caller.reactor())
+            when {
+                options.isFinishOnCancel -> withReactorContext(context) {
                     despiteCancel(lock) { whileHeld(steps, scope, scope.enclosingLockLosses(), work) }
-                } else {
-                    whileHeld(steps, scope, Flux.empty(), work)
                 }
+                steps.mayBeReprieved() -> withReprieve(steps, lock, context) { whileHeld(steps, scope, it, work) }
+                else -> withReactorContext(context) { whileHeld(steps, scope, Flux.empty(), work) }
             }
         }
     running.dispose()
@@ -134,6 +137,33 @@ private suspend fun <T> despiteCancel(
 }
 
 /**
+ * Runs the block outside the caller's job, and passes a cancel on unless the work is granted its reprieve. The block's
+ * argument then emits if it must stop after all.
+ */
+private suspend fun <T> withReprieve(
+    steps: WorkProtocol,
+    lock: RedisLock,
+    context: Context,
+    block: suspend (Flux<Throwable>) -> T,
+): T {
+    val caller = currentCoroutineContext()
+    val detached = Job()
+    val stops = Sinks.one<Flux<out Throwable>>()
+    val link = Job(caller[Job])
+    link.invokeOnCompletion { cause ->
+        if (cause is CancellationException) steps.tryIgnoreCancel()?.let(stops::tryEmitValue) ?: detached.cancel(cause)
+    }
+    caller.ensureActive() // A reprieve is only for work that has begun.
+    val outcome = runCatching { withReactorContext(context, detached) { block(stops.asMono().flatMapMany { it }) } }
+    link.complete()
+    if (steps.finishesOnCancel()) {
+        outcome.onFailure { GuardedWork.logUnawaited(lock, it) }
+        caller.ensureActive()
+    }
+    return outcome.getOrThrow()
+}
+
+/**
  * Whether a coroutine goes on in turns of its own. Under `Dispatchers.Unconfined` it goes on inside the signal that it
  * has awaited, and a `doFinally` there follows only when the coroutine suspends again, in the release for instance.
  */
@@ -153,7 +183,7 @@ internal suspend fun Mono<RedisLock>.awaitLock(): RedisLock? =
 private suspend fun <T> whileHeld(
     steps: WorkProtocol,
     scope: WorkScope,
-    otherLosses: Flux<LockLostException>,
+    otherLosses: Flux<out Throwable>,
     block: suspend CoroutineScope.() -> T,
 ): T =
     coroutineScope {

@@ -7,6 +7,8 @@ import io.redislock.reactor.ForwardingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.store.LockStore;
+import io.redislock.reactor.internal.work.CallContext;
+import io.redislock.reactor.internal.work.EnclosingLeader;
 import io.redislock.test.internal.InMemoryLockStore;
 import io.redislock.test.internal.InMemoryTimeSource;
 import java.lang.reflect.Constructor;
@@ -166,11 +168,21 @@ public final class InMemoryLocks extends ForwardingLocks {
 
     /**
      * Makes Redis reachable and deletes all its keys, for a bean that several tests share. Locks that are still held
-     * are lost, as {@link io.redislock.LockLoss#DELETED}, and callers that still wait get theirs.
+     * are lost, as {@link io.redislock.LockLoss#DELETED}, and callers that still wait get theirs. A {@code @Leader}
+     * method keeps its lock and those of its work.
      */
     public void reset() {
         store.flush();
         makeAvailable();
+    }
+
+    /** A test would have to sit out the time for which the key of a {@code @Leader} stays taken after a term. */
+    @Override
+    public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
+        Mono<RedisLock> asAsked = super.acquireOrFail(key, options);
+        return !options.holdAfter().equals(EnclosingLeader.HOLD_AFTER_TERM) ? asAsked : Mono.deferContextual(call ->
+                call.hasKey(EnclosingLeader.class) && CallContext.of(call).isForLeaderTerm()
+                        ? super.acquireOrFail(key, options.holdAfter(defaults().holdAfter())) : asAsked);
     }
 
     @Override

@@ -14,7 +14,7 @@ import org.springframework.aot.hint.annotation.Reflective;
  * <pre>{@code
  * @Leader("relay")
  * Flux<Void> relay() {
- *     return feed.changes().concatMap(broker::publish);
+ *     return checkpoint.load().flatMapMany(feed::changesAfter).concatMap(this::publishAndSaveCheckpoint);
  * }
  * }</pre>
  *
@@ -24,9 +24,12 @@ import org.springframework.aot.hint.annotation.Reflective;
  * which {@link io.redislock.reactor.RedisLock#current()} gives. It must not block. Coroutines run on
  * {@code Dispatchers.Default}, and keep the key until their {@code finally} blocks have ended.
  *
- * <p>A loss cancels the work, and the instance stands again. If the work fails or completes, that is logged, the key is
- * released, and the instance stands again after a pause of one second, which doubles up to 30 seconds. A term of a
- * minute resets the pause. When the context stops, the work is cancelled before the locks drain.
+ * <p>A loss cancels the work, and the instance competes again. If the work fails or completes, the instance first
+ * pauses, for a jittered time that doubles from one second up to 30. A term of five seconds resets the pause.
+ *
+ * <p>The method keeps the JVM alive while its context runs. When that stops, the work is cancelled. A running nested
+ * call with a single result still finishes, within the drain timeout, unless it has {@code stopOnCancel}. The key stays
+ * taken for two seconds after each term. With {@code InMemoryLocks}, nothing finishes, and the key is free at once.
  *
  * <p>A lazy bean is created at startup, so the return type of its {@code @Bean} method must have the annotated method.
  * Mocks are skipped, but spies are not. With {@code redislock.enabled=false}, every instance runs the method, without a

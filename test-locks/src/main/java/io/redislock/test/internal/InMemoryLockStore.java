@@ -12,6 +12,7 @@ import io.redislock.reactor.internal.store.InspectionStore;
 import io.redislock.reactor.internal.store.KeyWatcher;
 import io.redislock.reactor.internal.store.LockStore;
 import io.redislock.reactor.internal.store.StoreFailure;
+import io.redislock.reactor.internal.work.EnclosingLeader;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -23,6 +24,7 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import reactor.core.publisher.Mono;
+import reactor.util.context.ContextView;
 
 /**
  * An {@link InMemoryRedisSession} on keys of its own, for tests in which only time and decisions matter. Its clock is
@@ -34,6 +36,7 @@ public class InMemoryLockStore implements LockStore {
 
     protected final InMemoryRedisSession session;
     private final Map<String, InMemoryRedisSession.Entry> entries = new HashMap<>();
+    private final Set<String> ownersOfLeaders = new HashSet<>();
     private volatile boolean closed;
     private volatile boolean unreachable;
     private final Set<String> watched = new HashSet<>();
@@ -76,9 +79,10 @@ public class InMemoryLockStore implements LockStore {
         push(key);
     }
 
-    /** Deletes all keys, and reports nothing. */
+    /** Deletes all keys but the leases of {@code @Leader} methods and their work, and reports nothing. */
     public synchronized void flush() {
-        entries.clear();
+        entries.values().removeIf(entry -> entry.shared() == null ? !ownersOfLeaders.contains(entry.value())
+                : !entry.shared().retainLeases(ownersOfLeaders));
     }
 
     /** Begins or ends to tell the watcher what foreign clients do. Before that it does not. */
@@ -124,18 +128,25 @@ public class InMemoryLockStore implements LockStore {
     @Override
     public Mono<Answer<AcquireReply>> acquire(LockKey key, OwnerToken token, Duration expiry,
             @Nullable Fencing fencing, Duration timeout) {
-        return answer(Command.ACQUIRE, timeout, () -> acquired(key, List.of(token), expiry, fencing));
+        return Mono.deferContextual(caller ->
+                answer(Command.ACQUIRE, timeout, () -> acquired(key, List.of(token), expiry, fencing, caller)));
     }
 
     @Override
     public Mono<Answer<AcquireReply>> acquireEach(LockKey key, List<OwnerToken> tokens, Duration expiry,
             Duration timeout) {
-        return answer(Command.ACQUIRE, timeout, () -> acquired(key, tokens, expiry, null));
+        return Mono.deferContextual(caller ->
+                answer(Command.ACQUIRE, timeout, () -> acquired(key, tokens, expiry, null, caller)));
     }
 
-    private AcquireReply acquired(LockKey key, List<OwnerToken> tokens, Duration expiry, @Nullable Fencing fencing) {
+    private AcquireReply acquired(LockKey key, List<OwnerToken> tokens, Duration expiry, @Nullable Fencing fencing,
+            ContextView caller) {
         watched.add(key.onTheWire());
-        return session.acquire(key, tokens, expiry, fencing);
+        AcquireReply reply = session.acquire(key, tokens, expiry, fencing);
+        if (reply.acquired() && caller.hasKey(EnclosingLeader.class)) {
+            tokens.forEach(token -> ownersOfLeaders.add(token.value()));
+        }
+        return reply;
     }
 
     @Override
@@ -145,7 +156,10 @@ public class InMemoryLockStore implements LockStore {
 
     @Override
     public Mono<Answer<OwnedReply>> release(LockKey key, String value, Duration timeout) {
-        return answer(Command.RELEASE, timeout, () -> session.release(key, value));
+        return answer(Command.RELEASE, timeout, () -> {
+            ownersOfLeaders.remove(value);
+            return session.release(key, value);
+        });
     }
 
     @Override

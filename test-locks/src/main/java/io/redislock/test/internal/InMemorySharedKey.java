@@ -84,6 +84,12 @@ final class InMemorySharedKey {
         return true;
     }
 
+    /** Returns whether any lease is left. */
+    boolean retainLeases(Set<String> owners) {
+        deadlinesByOwner.keySet().retainAll(owners);
+        return !pruneAndGetLeases().isEmpty();
+    }
+
     private Map<String, Long> pruneAndGetLeases() {
         long nanos = nanoClock.getAsLong();
         deadlinesByOwner.values().removeIf(deadline -> deadline <= nanos);

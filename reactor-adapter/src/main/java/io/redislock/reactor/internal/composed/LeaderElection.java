@@ -1,5 +1,6 @@
 package io.redislock.reactor.internal.composed;
 
+import io.redislock.LockLoss;
 import io.redislock.LockLostException;
 import io.redislock.LockNotAcquiredException;
 import io.redislock.LockOptions;
@@ -122,7 +123,19 @@ public final class LeaderElection {
                 scope = work;
                 // This uses flatMap() because then() could drop the acquired lock when a cancellation races with it.
                 return startDelay.flatMap(now -> acquisition);
-            }).doOnNext(wonLock -> leaderLock = wonLock).onErrorResume(this::onElectionFailed);
+            }).doOnNext(this::onElected).onErrorResume(this::onElectionFailed);
+        }
+
+        private void onElected(RedisLock wonLock) {
+            leaderLock = wonLock;
+            wonLock.lost().filter(loss -> loss != LockLoss.CLOSED)
+                    .flatMap(loss -> requireTerm().time().delay(options.expiry())
+                            .takeUntilOther(requireTerm().whenEnded()))
+                    .onErrorComplete()
+                    .subscribe(tick -> LOCK_LOG.error("The leader's work for {} still runs {} ms after the loss of its "
+                            + "lock, so it can overlap with the next leader's. This instance does not compete until "
+                            + "that work ends. Let a loop check isAcquired(), and give blocking calls a timeout",
+                            WireText.shown(key), options.expiry().toMillis()));
         }
 
         private boolean wasStartedWhileClosing() {

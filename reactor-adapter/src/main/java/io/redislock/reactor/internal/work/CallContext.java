@@ -16,6 +16,7 @@ import reactor.util.context.ContextView;
  * <li>{@link WorkScope} is set by {@code withLock} for its work. Nested calls, {@code RedisLock.current} and
  *     transactions read it.
  * <li>{@code EnclosingRequest.Provider} is set by the starter for each WebFlux request.
+ * <li>{@link EnclosingLeader} is set by the starter for a {@code @Leader} method.
  * <li>{@code WorkKind.FINITE_STREAM} is set by the starter for a cron job.
  * <li>{@code NextCall} is set by the starter, with what it knows about one call.
  * <li>{@code DrainHold} is set by the starter for the calls that claim a cron job's tick.

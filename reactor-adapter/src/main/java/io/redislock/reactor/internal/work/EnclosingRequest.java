@@ -32,6 +32,9 @@ public interface EnclosingRequest {
     /** Records work from its start until the result is disposed of. */
     Disposable track(Work work);
 
+    /** Called when work with a single result begins. Returns {@code null} if any cancel must stop that work. */
+    @Nullable Reprieve findReprieve(ContextView caller, Work work);
+
     /** Returns {@code null} if tracked work may start now, and otherwise emits when a cancel has had time to arrive. */
     @Nullable Mono<Boolean> cancelInTransit();
 

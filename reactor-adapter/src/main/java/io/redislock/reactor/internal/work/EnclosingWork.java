@@ -1,9 +1,11 @@
 package io.redislock.reactor.internal.work;
 
+import io.redislock.LockLostException;
 import io.redislock.reactor.internal.time.TimeSource;
 import java.time.Duration;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /** A call's scope, as seen by what runs under its lock: a transaction, a coroutine or a request. */
@@ -31,8 +33,21 @@ public interface EnclosingWork {
 
     boolean isNested();
 
+    @Nullable EnclosingWork outer();
+
+    /** Returns a {@code Mono} that completes when all of the work has ended, or at once if nothing is running. */
+    Mono<Void> whenEnded();
+
     /** The result is always false for the work of an elected leader, because that work never ends by itself. */
     boolean isRunningWithFinishOnCancel();
+
+    /**
+     * Returns false if this work or any around it ignores a cancel itself, or has already let go of its lock after one.
+     */
+    boolean allowsReprieve();
+
+    /** Emits the losses of this call's locks, and of those around it. */
+    Flux<LockLostException> lockLosses();
 
     /** Completes when the caller of finishing work cancels, before that caller goes on. */
     Mono<Void> whenCancelIgnored();

@@ -1,6 +1,7 @@
 package io.redislock.reactor.internal.work;
 
 import io.redislock.reactor.internal.time.TimeSource;
+import java.time.Duration;
 import java.util.function.BooleanSupplier;
 import java.util.function.LongSupplier;
 
@@ -10,7 +11,8 @@ import java.util.function.LongSupplier;
  *
  * @param spareCallCapacity how many further calls the engine can take now without crowding out other callers
  */
-public record EngineClockAndStatus(TimeSource time, LongSupplier spareCallCapacity, ShutdownCheck shutdownCheck) {
+public record EngineClockAndStatus(TimeSource time, LongSupplier spareCallCapacity, ShutdownCheck shutdownCheck,
+        Duration drainTimeout) {
 
     @FunctionalInterface
     public interface ShutdownCheck {
@@ -25,6 +27,6 @@ public record EngineClockAndStatus(TimeSource time, LongSupplier spareCallCapaci
 
     /** Stands in for an engine that is mocked or has not been created yet. */
     public static EngineClockAndStatus withoutEngine(TimeSource time, BooleanSupplier closed) {
-        return new EngineClockAndStatus(time, () -> 0, nested -> closed.getAsBoolean());
+        return new EngineClockAndStatus(time, () -> 0, nested -> closed.getAsBoolean(), Duration.ZERO);
     }
 }

@@ -8,6 +8,7 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import reactor.core.Disposable;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.util.context.Context;
 
@@ -35,6 +36,7 @@ public final class WorkProtocol {
     private @Nullable Thread endedOn;
     private @Nullable WorkEnd success;
     private volatile @Nullable Disposable inRequest;
+    private volatile @Nullable Reprieve reprieve;
 
     public WorkProtocol(WorkScope scope, LockProtectingWork lock, LockOptions options, Context caller) {
         this.options = lock.adjustToOwnOptions(options);
@@ -56,31 +58,73 @@ public final class WorkProtocol {
      */
     public void begin(BooleanSupplier cancelled, Consumer<@Nullable Throwable> onReleased) {
         scope.begin(lock, () -> release(onReleased));
-        if (finishesOnCancel()) {
+        if (options.isFinishOnCancel()) {
             scope.markFinishOnCancel(caller, cancelled);
         }
     }
 
+    /** Whether the work has {@code finishOnCancel}, or has been granted its {@link Reprieve}. */
     public boolean finishesOnCancel() {
-        return options.isFinishOnCancel();
+        return options.isFinishOnCancel() || reprieve != null && scope.wasMarkedToFinish();
+    }
+
+    /** The answer is known after {@link #joinRequest}. */
+    public boolean mayBeReprieved() {
+        return reprieve != null;
     }
 
     /**
-     * Tells the caller's {@link EnclosingRequest}, if there is one, that the work begins. If the result is not
-     * {@code null}, the work must wait for it, and then check for a cancel.
+     * Call this once, when the caller cancels work that has begun. Returns {@code null} if the work must stop.
+     * Otherwise it goes on until the result emits.
+     */
+    public @Nullable Flux<? extends Throwable> tryIgnoreCancel() {
+        if (options.isFinishOnCancel()) {
+            return scope.enclosingLockLosses();
+        }
+        Reprieve possible = reprieve;
+        if (possible == null) {
+            return null;
+        }
+        scope.deferReleaseOfEnclosingLocks();
+        Mono<Throwable> stop = possible.tryGrant(scope.outer());
+        if (stop == null) {
+            return null;
+        }
+        scope.markFinishOnCancel(caller, () -> true);
+        return stop.flux();
+    }
+
+    /**
+     * Tells the caller's {@link EnclosingRequest} or {@link EnclosingLeader} that the work begins. If the result is not
+     * {@code null}, the work must wait for it. Check for a cancel afterwards.
      */
     public @Nullable Mono<Boolean> joinRequest(boolean singleResult) {
         WorkKind kind = WorkKind.of(singleResult, caller);
         if (kind.mayBeEndless(options)) {
             scope.markAsPossiblyEndless();
         }
+        boolean mayFinish = singleResult && !options.isStopOnCancel();
         EnclosingRequest request = EnclosingRequest.of(caller);
         if (request == null) {
+            EnclosingLeader leader = mayFinish && scope.isNested() ? caller.getOrDefault(EnclosingLeader.class, null)
+                    : null;
+            if (leader != null) {
+                setReprieve(leader.findReprieve(caller, scope, scope.drainTimeout()));
+            }
             return null;
         }
-        inRequest = request.track(new EnclosingRequest.Work(kind, lock.key(), options, CallContext.skipsIfBusy(caller),
-                scope.expiryOptionOfLastLock(), scope.time(), scope));
+        EnclosingRequest.Work work = new EnclosingRequest.Work(kind, lock.key(), options,
+                CallContext.skipsIfBusy(caller), scope.expiryOptionOfLastLock(), scope.time(), scope);
+        if (mayFinish) {
+            setReprieve(request.findReprieve(caller, work));
+        }
+        inRequest = request.track(work);
         return request.cancelInTransit();
+    }
+
+    /** Work with {@code finishOnCancel} needs none, and has asked only for the sake of its transaction. */
+    private void setReprieve(@Nullable Reprieve found) {
+        reprieve = options.isFinishOnCancel() ? null : found;
     }
 
     /**

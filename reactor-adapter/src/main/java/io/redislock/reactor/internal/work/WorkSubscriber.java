@@ -112,7 +112,9 @@ final class WorkSubscriber<L, T> extends ChainedSubscriber<T> implements Subscri
     }
 
     private void subscribeToWork(L acquired) {
-        if (!outcomeSettled) {
+        if (cancelled && requireProtocol().mayBeReprieved()) {
+            tryAbortWork(null); // A reprieve is only for work that has begun.
+        } else if (!outcomeSettled) {
             requireProtocol().markInUseAndWatch(this::abortWorkAndSignalLoss);
             Flux.<T>defer(() -> createWorkPublisher(acquired)).contextWrite(scope::contextForWork).subscribe(this);
         }
@@ -173,13 +175,19 @@ final class WorkSubscriber<L, T> extends ChainedSubscriber<T> implements Subscri
         }
         if (waiting != null) {
             waiting.cancel();
-        } else if (held != null && requireProtocol().finishesOnCancel()) {
-            scope.onCancelIgnored();
-            scope.enclosingLockLosses().takeUntilOther(held.lost())
-                    .subscribe(this::abortWorkAndSignalLoss, this::abortWorkAndSignalLoss);
-            request(Long.MAX_VALUE);
         } else if (held != null) {
+            finishOrAbortWork(held);
+        }
+    }
+
+    private void finishOrAbortWork(LockProtectingWork held) {
+        Flux<? extends Throwable> stop = requireProtocol().tryIgnoreCancel();
+        if (stop == null) {
             tryAbortWork(null);
+        } else {
+            scope.onCancelIgnored();
+            stop.takeUntilOther(held.lost()).subscribe(this::abortWorkAndSignalLoss, this::abortWorkAndSignalLoss);
+            request(Long.MAX_VALUE);
         }
     }
 

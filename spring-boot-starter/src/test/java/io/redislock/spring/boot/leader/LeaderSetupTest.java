@@ -3,6 +3,8 @@ package io.redislock.spring.boot.leader;
 import static io.redislock.testsupport.Await.PATIENCE;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.mockito.Mockito.mock;
+import static org.mockito.Mockito.never;
+import static org.mockito.Mockito.verify;
 import static org.mockito.Mockito.verifyNoInteractions;
 
 import io.redislock.LockOptions;
@@ -15,6 +17,8 @@ import io.redislock.test.InMemoryLocks;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisServer;
 import java.util.List;
+import java.util.Properties;
+import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -30,9 +34,11 @@ import org.springframework.aop.framework.ProxyFactory;
 import org.springframework.beans.factory.config.BeanPostProcessor;
 import org.springframework.boot.LazyInitializationBeanFactoryPostProcessor;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import org.springframework.context.Lifecycle;
 import org.springframework.context.SmartLifecycle;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Lazy;
+import org.springframework.context.support.PropertySourcesPlaceholderConfigurer;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 import reactor.test.scheduler.VirtualTimeScheduler;
@@ -196,6 +202,65 @@ class LeaderSetupTest {
         });
     }
 
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void workIsCancelledBeforeAnIndirectDependencyStops(boolean autoStartup) {
+        Broker broker = new Broker();
+        broker.autoStartup = autoStartup;
+        LeaderContexts.inMemory().withBean("broker", Broker.class, () -> broker)
+                .withBean("service", Object.class, Object::new, bean -> bean.setDependsOn("broker"))
+                .withBean("leader", Publisher.class, () -> new Publisher(broker), bean -> bean.setDependsOn("service"))
+                .run(context -> {
+                    Await.until("the work runs", () -> broker.events.contains("work"));
+                    assertThat(broker.isRunning()).isEqualTo(autoStartup);
+                    broker.start();
+                    context.stop();
+                    assertThat(broker.events).endsWith("cancel", "stop");
+                });
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"session", "broker"})
+    void candidateStartsNoBean(String dependency) {
+        InMemoryLocks locks = new InMemoryLocks();
+        locks.makeBusy("relay");
+        Lifecycle session = mock(Lifecycle.class);
+        Broker broker = new Broker();
+        broker.autoStartup = false;
+        LeaderContexts.withoutLocks().withBean(InMemoryLocks.class, () -> locks)
+                .withBean("session", Lifecycle.class, () -> session)
+                .withBean("broker", Broker.class, () -> broker, bean -> bean.setDependsOn("session"))
+                .withBean(Relay.class, () -> relay, bean -> bean.setDependsOn(dependency))
+                .run(context -> verify(session, never()).start());
+        assertThat(broker.events).isEmpty();
+    }
+
+    @Test
+    void candidateKeepsTheJvmAliveWhileItsContextRuns() {
+        Set<Thread> before = Thread.getAllStackTraces().keySet();
+        Supplier<List<Thread>> keepers = () -> Thread.getAllStackTraces().keySet().stream()
+                .filter(thread -> !thread.isDaemon() && !before.contains(thread)).toList();
+        inMemory.withPropertyValues("relay.key=-").run(context -> assertThat(keepers.get()).isEmpty());
+        inMemory.run(context -> {
+            assertThat(keepers.get()).hasSize(1);
+            context.stop();
+            Await.until("the thread ends", () -> keepers.get().isEmpty());
+            context.start();
+            assertThat(keepers.get()).hasSize(1);
+        });
+        Await.until("the thread ends", () -> keepers.get().isEmpty());
+    }
+
+    @Test
+    void dashFromAPlaceholderConfigurerDisablesTheMethod() {
+        Properties own = new Properties();
+        own.setProperty("relay.key", "-");
+        PropertySourcesPlaceholderConfigurer configurer = new PropertySourcesPlaceholderConfigurer();
+        configurer.setProperties(own);
+        runWithoutDelays(inMemory.withBean(PropertySourcesPlaceholderConfigurer.class, () -> configurer));
+        assertThat(relay.calls).hasValue(0);
+    }
+
     private RedisLock awaitTerm() {
         Await.until("a term begins", () -> !relay.terms.isEmpty());
         return relay.terms.get(0);
@@ -246,6 +311,12 @@ class LeaderSetupTest {
     static class Broker implements SmartLifecycle {
 
         private final List<String> events = new CopyOnWriteArrayList<>();
+        private boolean autoStartup = true;
+
+        @Override
+        public boolean isAutoStartup() {
+            return autoStartup;
+        }
 
         @Override
         public void start() {

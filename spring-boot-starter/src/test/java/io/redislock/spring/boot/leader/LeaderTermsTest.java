@@ -2,6 +2,7 @@ package io.redislock.spring.boot.leader;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import io.redislock.LockOptions;
 import io.redislock.reactor.RedisLock;
 import io.redislock.spring.boot.support.FlushedLog;
 import io.redislock.test.InMemoryLocks;
@@ -9,9 +10,11 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -22,6 +25,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 import org.springframework.boot.test.system.CapturedOutput;
 import org.springframework.boot.test.system.OutputCaptureExtension;
 import org.springframework.context.ConfigurableApplicationContext;
+import reactor.core.Disposable;
 import reactor.core.publisher.Mono;
 import reactor.test.scheduler.VirtualTimeScheduler;
 
@@ -32,7 +36,7 @@ class LeaderTermsTest {
     private final VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
     private final InMemoryLocks locks = new InMemoryLocks();
     private final Relay relay = new Relay();
-    private final List<Long> startSeconds = new ArrayList<>();
+    private final List<Long> startMillis = new ArrayList<>();
 
     @AfterEach
     void restoreTime() {
@@ -63,34 +67,38 @@ class LeaderTermsTest {
         run(() -> work.get().hide(), context -> {
             assertThat(locks.query("relay").block()).isNull();
 
-            advance(100);
-
-            assertThat(startSeconds).containsExactly(0L, 1L, 3L, 7L, 15L, 31L, 61L, 91L);
+            advance(3600);
+            assertThat(pause(0, 0)).isBetween(1000L, 1500L);
+            for (int term = 1; term < 100; term++) {
+                long unjittered = Math.min(1000L << Math.min(term, 5), 30_000);
+                assertThat(pause(term, 0)).isBetween(unjittered / 2, Math.min(unjittered * 3 / 2, 30_000));
+            }
+            assertThat(IntStream.range(5, 100).mapToLong(term -> pause(term, 0)).distinct()).hasSizeGreaterThan(50);
         });
-        assertThat(FlushedLog.read(log)).contains("Relay.get in the bean 'relay'", logged, "stands again in 30 s");
+        assertThat(FlushedLog.read(log)).contains("Relay.get in the bean 'relay'", logged);
     }
 
     @Test
-    void onlyATermOfAMinuteResetsThePause() {
-        List<Integer> lengths = new ArrayList<>(List.of(0, 0, 59, 61, 0, 999));
+    void onlyATermOfFiveSecondsResetsThePause() {
+        List<Integer> lengths = new ArrayList<>(List.of(0, 0, 0, 4, 6, 999));
         run(() -> Mono.delay(Duration.ofSeconds(lengths.remove(0))), context -> {
             advance(200);
 
-            assertThat(startSeconds).containsExactly(0L, 1L, 3L, 3L + 59 + 4, 66L + 61 + 1, 128L + 2);
+            assertThat(pause(3, 4)).isBetween(4000L, 12_000L);
+            assertThat(pause(4, 6)).isBetween(1000L, 1500L);
         });
     }
 
     @Test
     void waitingAsACandidateDoesNotResetThePause() {
         run(Mono::empty, context -> {
-            advance(3);
+            advance(100);
             locks.makeBusy("relay");
             advance(100);
+            startMillis.clear();
             locks.makeFree("relay");
-            advance(10);
-
-            assertThat(startSeconds).hasSize(5);
-            assertThat(startSeconds.get(4) - startSeconds.get(3)).isEqualTo(8);
+            advance(40);
+            assertThat(pause(0, 0)).isBetween(15_000L, 30_000L);
         });
     }
 
@@ -109,6 +117,29 @@ class LeaderTermsTest {
             assertThat(relay.terms).extracting(RedisLock::key).containsExactly("relay", "relay");
             assertThat(relay.terms.get(1).fencingToken().getAsLong())
                     .isGreaterThan(relay.terms.get(0).fencingToken().getAsLong());
+        });
+    }
+
+    @Test
+    void resetLeavesTheLeaderAndTheLocksOfItsWorkAlone() {
+        LockOptions reading = locks.defaults().readLock();
+        run(() -> locks.withLock("order", order -> locks.withLock("prices", reading, prices -> Mono.never())), ctx -> {
+            var ofTest = List.of(locks.withLock("other", lock -> Mono.never()).toFuture(),
+                    locks.withLock("prices", reading, lock -> Mono.never()).toFuture());
+            List<RedisLock> terms = new ArrayList<>();
+            Disposable candidacy = locks.whileLeader("own", term -> Mono.never().doFirst(() -> terms.add(term)))
+                    .subscribe();
+
+            locks.reset();
+            assertThat(ofTest).allMatch(CompletableFuture::isCompletedExceptionally);
+            assertThat(terms.get(0).loss()).isPresent();
+            candidacy.dispose();
+            advance(60);
+
+            assertThat(relay.cancels).hasValue(0);
+            assertThat(relay.calls).hasValue(1);
+            locks.lose("relay");
+            assertThat(relay.cancels).hasValue(1);
         });
     }
 
@@ -134,7 +165,7 @@ class LeaderTermsTest {
             context.start();
             advance(100);
 
-            assertThat(startSeconds).containsExactly(0L, 100L);
+            assertThat(startMillis).containsExactly(0L, 100_000L);
             assertThat(locks.inUse().waiting()).isEmpty();
         });
     }
@@ -149,13 +180,18 @@ class LeaderTermsTest {
         });
     }
 
+    /** Returns the milliseconds between the end of this term and the start of the next. */
+    private long pause(int term, long lengthSeconds) {
+        return startMillis.get(term + 1) - startMillis.get(term) - 1000 * lengthSeconds;
+    }
+
     private void advance(long seconds) {
         time.advanceTimeBy(Duration.ofSeconds(seconds));
     }
 
     private void run(Supplier<Mono<?>> work, Consumer<ConfigurableApplicationContext> test) {
         relay.work = () -> {
-            startSeconds.add(time.now(TimeUnit.SECONDS));
+            startMillis.add(time.now(TimeUnit.MILLISECONDS));
             return work.get();
         };
         LeaderContexts.withoutLocks().withBean(InMemoryLocks.class, () -> locks)

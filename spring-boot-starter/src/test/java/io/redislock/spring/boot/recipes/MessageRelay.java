@@ -8,7 +8,6 @@ import org.springframework.stereotype.Component;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
-// snippet: leader-bean
 @Component
 class MessageRelay {
 
@@ -35,4 +34,3 @@ class MessageRelay {
         return leading;
     }
 }
-// end

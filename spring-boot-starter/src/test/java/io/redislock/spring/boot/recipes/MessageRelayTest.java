@@ -19,7 +19,7 @@ import org.springframework.context.ConfigurableApplicationContext;
 import org.springframework.context.Lifecycle;
 import reactor.core.publisher.Mono;
 
-/** Runs the manual's Java leader on a real Redis. */
+/** Runs a leader whose batches have {@code finishOnCancel} on a real Redis. */
 @Tag("slow")
 class MessageRelayTest {
 

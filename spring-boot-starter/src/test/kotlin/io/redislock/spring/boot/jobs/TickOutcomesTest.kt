@@ -80,6 +80,7 @@ internal class TickOutcomesTest : JobInstances() {
     @Test
     fun alertsNameOnlyCountersThatExist() {
         val rules = Documentation.topFolder().resolve("docs/alerts.yml").readText().substringAfter("redislock-jobs")
+            .substringBefore("redislock-leaders")
         val outcomes = Regex("outcome=~?\"(.*?)\"").findAll(rules).flatMap { it.groupValues[1].split("|") }.toList()
         val names = Regex("[ (](redislock_\\w+)_total").findAll(rules).map { it.groupValues[1].replace('_', '.') }
 

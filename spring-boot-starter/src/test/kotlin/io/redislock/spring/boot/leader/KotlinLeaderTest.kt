@@ -33,6 +33,7 @@ import org.junit.jupiter.api.extension.ExtendWith
 import org.junit.jupiter.params.ParameterizedTest
 import org.junit.jupiter.params.provider.MethodSource
 import org.springframework.aop.framework.ProxyFactory
+import org.springframework.boot.test.context.FilteredClassLoader
 import org.springframework.boot.test.context.runner.ApplicationContextRunner
 import org.springframework.boot.test.system.CapturedOutput
 import org.springframework.boot.test.system.OutputCaptureExtension
@@ -88,7 +89,7 @@ internal class KotlinLeaderTest {
 
         run(inMemory, shape, work) { Await.until("the next term begins") { terms.size >= 2 } }
 
-        assertThat(FlushedLog.read(log)).contains("has failed, and stands again in 1 s", "TimeoutCancellationException")
+        assertThat(FlushedLog.read(log)).contains("has failed, and will try again", "TimeoutCancellationException")
     }
 
     @ParameterizedTest
@@ -136,7 +137,7 @@ internal class KotlinLeaderTest {
                 assertThat(Await.within(MOMENT) { closed.isDone || owner.block() == null }).isFalse()
                 mayEnd.complete(Unit)
                 assertThat(closed).succeedsWithin(Await.PATIENCE)
-                assertThat(owner.block()).isNull()
+                assertThat(Await.within(Duration.ofSeconds(10)) { owner.block() == null }).isTrue()
             }
         }
     }
@@ -153,6 +154,22 @@ internal class KotlinLeaderTest {
         inMemory.withBean(Any::class.java, Supplier { createBean("suspendingFlow 1") {} }).run {
             assertThat(it.startupFailure).hasMessageContaining("Remove the modifier suspend")
         }
+    }
+
+    @Test
+    fun functionThatReturnsNothingRunsUnlessItIsBehindAProxy() {
+        run(inMemory, "nothing 0", { terms += currentRedisLock() }) { Await.until("it leads") { terms.size == 1 } }
+        inMemory.withBean(Any::class.java, Supplier { createBean("nothing 1") {} }).run {
+            assertThat(it.startupFailure).hasMessageContaining("Declare its return type as Unit")
+        }
+    }
+
+    @ParameterizedTest
+    @MethodSource("shapes")
+    fun coroutineWithoutTheBridgeToReactorFailsTheStartup(shape: String) {
+        inMemory.withClassLoader(FilteredClassLoader("kotlinx.coroutines.reactor"))
+            .withBean(Any::class.java, Supplier { createBean(shape) {} })
+            .run { assertThat(it.startupFailure).hasMessageContaining("kotlinx-coroutines-reactor") }
     }
 
     private suspend fun workWithSlowFinally() {
@@ -187,6 +204,7 @@ internal class KotlinLeaderTest {
         var bean = when (kind) {
             "suspend" -> Suspending(work)
             "flow" -> Flowing(work)
+            "nothing" -> Endless(work)
             else -> SuspendingFlow(work)
         }
         repeat(proxies.toInt()) {
@@ -214,6 +232,14 @@ internal class KotlinLeaderTest {
     open class SuspendingFlow(private val work: suspend () -> Unit) {
         @Leader("relay")
         open suspend fun relay(): Flow<String> = flow { work() }
+    }
+
+    open class Endless(private val work: suspend () -> Unit) {
+        @Leader("relay")
+        open suspend fun relay(): Nothing {
+            work()
+            awaitCancellation()
+        }
     }
 
     class WithParameter {

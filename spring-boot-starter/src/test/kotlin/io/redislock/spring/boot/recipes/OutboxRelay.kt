@@ -11,7 +11,6 @@ fun interface Outbox {
     suspend fun sendBatch()
 }
 
-// snippet: kotlin-leader
 @Component
 class OutboxRelay(private val locks: ReactiveRedisLocks, private val outbox: Outbox) {
     @Volatile private var leading = false
@@ -31,4 +30,3 @@ class OutboxRelay(private val locks: ReactiveRedisLocks, private val outbox: Out
 
     fun isLeading() = leading
 }
-// end

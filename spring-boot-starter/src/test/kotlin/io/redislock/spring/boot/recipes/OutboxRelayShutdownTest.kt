@@ -22,7 +22,7 @@ import org.springframework.context.Lifecycle
 import org.springframework.context.support.GenericApplicationContext
 import reactor.core.publisher.Mono
 
-/** Stops a context that runs the leader of the manual's Kotlin page, on a real Redis. */
+/** Stops a context that runs a leader whose batches have `finishOnCancel`, on a real Redis. */
 @ExtendWith(OutputCaptureExtension::class)
 @Tag("slow")
 @Tag("versions")
@@ -31,7 +31,7 @@ internal class OutboxRelayShutdownTest {
 
     @AfterEach
     fun noBatchHasFailed(log: CapturedOutput) {
-        assertThat(FlushedLog.read(log)).doesNotContain("@Leader on")
+        assertThat(FlushedLog.read(log)).doesNotContain("has failed", "has completed")
     }
 
     @Test

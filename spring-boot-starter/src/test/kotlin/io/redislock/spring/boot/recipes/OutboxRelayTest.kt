@@ -18,7 +18,7 @@ import org.springframework.boot.builder.SpringApplicationBuilder
 import org.springframework.context.ApplicationContextInitializer
 import org.springframework.context.ConfigurableApplicationContext
 
-/** Runs the leader of the manual's Kotlin page. The locks outlive each application, so only the context stops it. */
+/** Runs a leader that sends batches. The locks outlive each application, so only the context stops it. */
 internal class OutboxRelayTest {
     private val locks = InMemoryLocks()
     private val batches = AtomicInteger()

@@ -11,6 +11,7 @@ import java.net.URI
 import java.net.http.HttpClient
 import java.net.http.HttpRequest
 import java.net.http.HttpResponse
+import java.util.Scanner
 import java.util.concurrent.CompletableFuture
 import java.util.concurrent.CopyOnWriteArrayList
 import org.assertj.core.api.Assertions.assertThat
@@ -18,6 +19,7 @@ import org.junit.jupiter.api.AfterAll
 import org.junit.jupiter.api.AfterEach
 import org.junit.jupiter.api.BeforeEach
 import org.junit.jupiter.api.RepeatedTest
+import org.junit.jupiter.api.Tag
 import org.junit.jupiter.api.Test
 import org.junit.jupiter.api.TestInstance
 import org.junit.jupiter.api.extension.ExtendWith
@@ -162,6 +164,48 @@ internal open class DisconnectTest {
         assertThat(order.steps).containsExactly("charge", "receipt", "statement", "event", "second lock")
     }
 
+    @ParameterizedTest
+    @ValueSource(
+        strings = [
+            "withLock", "withLocks", "withLockCallable", "usingWhen", "withLockAndAwait", "unconfined", "annotated",
+            "annotatedSuspending", "inStream",
+        ],
+    )
+    fun runningItemOfAStreamFinishesAndNoOtherStarts(form: String) {
+        for (type in listOf("application/json", "application/x-ndjson", "text/event-stream")) {
+            order = Order()
+            leave("POST /items/$form", "Content-Length: 0\r\nAccept: $type")
+            assertThat(locks.query(order.id).block()).isNotNull()
+            finish()
+            assertThat(order.steps).`as`(type).containsExactly("charge", "receipt")
+        }
+    }
+
+    @Test
+    fun transactionAroundTheRunningItemFinishes() {
+        leave("POST /items/inTransaction")
+        finish()
+        assertThat(order.steps).containsExactly("charge", "receipt", "last")
+    }
+
+    @Test
+    fun itemFinishesAlthoughAnotherEndsTheRequest() {
+        leave("POST /parallel/withLock")
+        await(order.end)
+        finish()
+        assertThat(order.steps).containsExactly("charge", "receipt")
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = ["brief", "briefAndAwait"])
+    @Tag("slow")
+    fun itemOfAStreamGetsOneExpiry(form: String, log: CapturedOutput) {
+        leave("POST /items/$form")
+        awaitRelease()
+        assertThat(order.steps).containsExactly("charge")
+        Await.until("it is logged") { "within one expiry after its client left" in FlushedLog.read(log) }
+    }
+
     @Test
     fun workUnderTheLockOfAFilterFinishes() {
         leave("POST /pay/filter")
@@ -179,7 +223,8 @@ internal open class DisconnectTest {
             "POST /pay/annotatedBuffers", "POST /pay/stop", "POST /pay/stopUsingWhen", "POST /pay/stopAndAwait",
             "POST /pay/stopAnnotated", "POST /timeout/withLock", "POST /pay/fluxUsingWhen", "POST /pay/handle",
             "POST /pay/stopMonoUsingWhen", "POST /respond/stop", "GET /respond/skipIfBusy", "GET /quiet/annotated",
-            "GET /eventsInEntity/withLock",
+            "GET /eventsInEntity/withLock", "GET /items/withLock", "POST /items/stop", "POST /items/stopAndAwait",
+            "POST /items/withLockMany",
         ],
     )
     fun otherWorkIsCancelledAtOnce(request: String) {
@@ -355,8 +400,9 @@ internal open class DisconnectTest {
     private fun leave(request: String, header: String = "Content-Length: 0", body: String = "") {
         open(request, header, body).use { socket ->
             await(order.begun)
-            if ("/events/" in request) { // Leaving while an event is being written would fail that write.
-                check(socket.getInputStream().bufferedReader().lineSequence().any { "hello" in it })
+            // Leaving while an item is being written would fail that write.
+            if ("/events/" in request || "/items/" in request) {
+                check(Scanner(socket.getInputStream()).findWithinHorizon("hello", 0) != null)
             }
         }
         await(order.disconnected)

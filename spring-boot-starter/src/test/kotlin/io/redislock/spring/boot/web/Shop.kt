@@ -24,6 +24,7 @@ import org.springframework.http.server.reactive.ServerHttpRequest
 import org.springframework.http.server.reactive.ServerHttpRequestDecorator
 import org.springframework.r2dbc.connection.R2dbcTransactionManager
 import org.springframework.r2dbc.core.DatabaseClient
+import org.springframework.transaction.annotation.Transactional
 import org.springframework.transaction.reactive.TransactionalOperator
 import org.springframework.web.bind.annotation.ExceptionHandler
 import org.springframework.web.bind.annotation.PathVariable
@@ -48,6 +49,9 @@ internal open class AnnotatedWork {
 
     @Locked("#id")
     open suspend fun suspending(id: String, work: Mono<String>): String = work.awaitSingle()
+
+    @Transactional
+    open fun transactional(work: Mono<String>): Mono<String> = work
 
     @Locked("#id")
     open fun flux(id: String, work: Mono<String>): Flux<String> = work.flux()
@@ -118,6 +122,12 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
         "readLock" -> locks.withLock(id, locks.defaults().readLock()) { work }
         "skipIfBusy" -> methods.skipping(id, work)
         "suspendingSkipIfBusy" -> mono { methods.skippingSuspending(id, work) }
+        "brief" -> locks.withLock(id, locks.defaults().expiry(Duration.ofSeconds(1))) { work }
+        "briefAndAwait" -> mono {
+            locks.withLockAndAwait(id, locks.defaults().expiry(Duration.ofSeconds(1))) { work.awaitSingle() }
+        }
+        "inStream" -> locks.withLockMany("$id:all") { locked("withLock", id, work) }.last()
+        "inTransaction" -> methods.transactional(locked("withLock", id, work).delayUntil { Order.of(id).step("last") })
         "unlocked", "filter" -> work
         else -> error(form)
     }
@@ -166,6 +176,15 @@ internal class Shop(private val locks: ReactiveRedisLocks, private val methods: 
     @RequestMapping("/events/{form}/{id}", produces = ["text/event-stream"])
     fun events(@PathVariable("form") form: String, @PathVariable("id") id: String): Flux<String> =
         Flux.just("hello").concatWith(pay(form, id))
+
+    @RequestMapping("/items/{form}/{id}")
+    fun items(@PathVariable("form") form: String, @PathVariable("id") id: String): Flux<List<String>> =
+        Flux.just(listOf("hello")).concatWith(pay(form, id).then(Order.of(id).step("next item")).map(::listOf))
+
+    /** The first item ends after the disconnect, which commits the response, and the second after the request. */
+    @RequestMapping("/parallel/{form}/{id}")
+    fun parallel(@PathVariable("form") form: String, @PathVariable("id") id: String): Flux<String> =
+        Flux.merge(locked(form, "$id:first", Mono.fromFuture(Order.of(id).disconnected).thenReturn("")), pay(form, id))
 
     @RequestMapping("/quiet/{form}/{id}", produces = ["text/event-stream"])
     fun quietEvents(@PathVariable("form") form: String, @PathVariable("id") id: String): Flux<String> =

@@ -19,8 +19,8 @@ public enum RedisErrorKind {
      * The server does not have the command or one of its options. This kind is matched first, because the error may
      * quote the command's arguments, which could match another kind's pattern.
      */
-    UNSUPPORTED("(?i)^(ERR )?((unknown|unsupported) (sub)?command|syntax error|wrong number of arguments"
-            + "|command (\\S+ )?(is )?not (allowed|available|supported))"),
+    UNSUPPORTED("(?i)^(ERR )?((unknown|unsupported) (sub)?command(?! called from)|syntax error"
+            + "|wrong number of arguments|command (\\S+ )?(is )?not (allowed|available|supported))"),
     /**
      * For a command in a script, Redis 6.2 and 7.0 say "The user executing", and later versions "ACL failure". A server
      * can also bar a command from all scripts.
@@ -47,7 +47,7 @@ public enum RedisErrorKind {
     /** An unrecognized error. The command may even have run, for example if a proxy gave up waiting for it. */
     OTHER("");
 
-    static final String BARRED_FROM_SCRIPTS = "command is not allowed from script|Unknown Redis command called from";
+    static final String BARRED_FROM_SCRIPTS = "command is not allowed from script|Unknown (\\w+ )?command called from";
 
     private static final Pattern SCRIPT_LINE = Pattern.compile("user_script:(\\d{1,9})");
     private static final Pattern WRITE_CALL = Pattern.compile("call\\('(?!(GET|PTTL|EXISTS|TIME)')");

@@ -27,6 +27,7 @@ class RedisErrorKindTest {
             OTHER           | ERR Connection timed out
             DENIED          | ERR This Redis command is not allowed from script script: 0, on @user_script:9.
             DENIED          | ERR Error running script: @user_script: 9: Unknown Redis command called from Lua script
+            DENIED          | ERR Unknown command called from script script: 8a3f, on @user_script:9.
             """)
     void similarRepliesAreToldApart(RedisErrorKind kind, String reply) {
         assertThat(RedisErrorKind.of(reply)).isEqualTo(kind);

@@ -19,7 +19,7 @@ import org.springframework.context.Lifecycle;
 import org.springframework.context.Phased;
 
 /** A view of the dependencies between the singleton beans that already exist. Reading it never creates a bean. */
-record BeanDependencyGraph(ConfigurableListableBeanFactory beans) {
+public record BeanDependencyGraph(ConfigurableListableBeanFactory beans) {
 
     List<String> findSingletonNames(Predicate<Object> test) {
         return Stream.of(beans.getSingletonNames()).filter(name -> {
@@ -57,6 +57,10 @@ record BeanDependencyGraph(ConfigurableListableBeanFactory beans) {
      */
     Set<String> findBeansTriggeringStop(String bean) {
         return findReachableBeans(List.of(bean), beans::getDependenciesForBean, this::isLifecycleBean);
+    }
+
+    public Set<String> withTransitiveDependencies(Collection<String> roots) {
+        return findReachableBeans(roots, beans::getDependenciesForBean, any -> true);
     }
 
     /** A bean that fails the {@code included} test is left out, and its dependents are not followed. */

@@ -11,6 +11,7 @@ import java.lang.reflect.Method;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -43,7 +44,7 @@ public final class LeaderFinder implements BeanPostProcessor {
             List<LeaderMethod> found = foundAtStartup;
             if (found != null && !MockDetector.isMockButNoSpy(bean)) {
                 leadersOf(name).forEach(method -> method.require(
-                        found.contains(method) || method.resolveKey(environment).equals(LeaderMethod.DISABLED),
+                        found.contains(method) || method.resolveKey(this::resolve).equals(LeaderMethod.DISABLED),
                         "the bean was created after the startup, and its declared type hid the method",
                         "Make it a singleton, and let its @Bean method return " + bean.getClass().getName() + "."));
             }
@@ -78,9 +79,9 @@ public final class LeaderFinder implements BeanPostProcessor {
                 && MockDetector.mayBeTestBeanOverride(beans, name)) {
             return;
         }
-        method.checkDeclaration();
+        method.checkDeclaration(beans.getBeanClassLoader());
         method.require(beans.isSingleton(name), "the bean is not a singleton", "Move the method to a singleton bean.");
-        String key = method.resolveKey(environment);
+        String key = method.resolveKey(this::resolve);
         if (key.equals(LeaderMethod.DISABLED)) {
             return;
         }
@@ -95,6 +96,12 @@ public final class LeaderFinder implements BeanPostProcessor {
             throw method.refusal(other.method() + " has the same key " + key + ", so only one of them would run",
                     "Give each method its own key.");
         }
+    }
+
+    /** Resolves as for {@code @Value}, which may leave an unknown placeholder for the environment to refuse. */
+    private String resolve(String text) {
+        String resolved = Objects.requireNonNullElse(beans.resolveEmbeddedValue(text), "");
+        return environment.resolveRequiredPlaceholders(resolved);
     }
 
     private List<LeaderMethod> findAll() {

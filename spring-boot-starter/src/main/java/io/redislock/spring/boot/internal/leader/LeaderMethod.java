@@ -11,14 +11,15 @@ import java.lang.reflect.Method;
 import java.lang.reflect.Modifier;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
+import org.jspecify.annotations.Nullable;
 import org.reactivestreams.Publisher;
 import org.springframework.aop.support.AopUtils;
 import org.springframework.core.KotlinDetector;
 import org.springframework.core.MethodParameter;
 import org.springframework.core.annotation.MergedAnnotations;
 import org.springframework.core.annotation.MergedAnnotations.SearchStrategy;
-import org.springframework.core.env.Environment;
 import org.springframework.scheduling.annotation.Async;
 import org.springframework.scheduling.annotation.Scheduled;
 import org.springframework.util.ClassUtils;
@@ -32,12 +33,14 @@ record LeaderMethod(String beanName, Class<?> type, Method method) {
     static final String DISABLED = "-";
 
     private static final Pattern QUOTES_OR_SPEL = Pattern.compile("^\\s*[\"'\\p{Pi}\\p{Pf}]|#\\{");
+    private static final String COROUTINES_BRIDGE = "kotlinx.coroutines.reactor.MonoKt";
     private static final List<String> TRANSACTIONAL =
             List.of("org.springframework.transaction.annotation.Transactional", "jakarta.transaction.Transactional");
 
-    String resolveKey(Environment environment) {
+    /** @param placeholders throws an {@code IllegalArgumentException} at an unknown one */
+    String resolveKey(UnaryOperator<String> placeholders) {
         try {
-            String key = environment.resolveRequiredPlaceholders(annotations().get(Leader.class).getString("value"));
+            String key = placeholders.apply(annotations().get(Leader.class).getString("value"));
             LockKey.of("", key);
             require(!QUOTES_OR_SPEL.matcher(key).find(), "its key " + key + " is in quotes, or written in SpEL",
                     "Write plain text without quotes, as in @Leader(\"relay\") or @Leader(\"${relay.key}\"). In a "
@@ -49,7 +52,7 @@ record LeaderMethod(String beanName, Class<?> type, Method method) {
         }
     }
 
-    void checkDeclaration() {
+    void checkDeclaration(@Nullable ClassLoader loader) {
         boolean suspends = KotlinDetector.isSuspendingFunction(method);
         require(!Modifier.isStatic(method.getModifiers()), "it is static", "Make it an instance method.");
         require(method.getParameterCount() == (suspends ? 1 : 0), "it has parameters",
@@ -58,6 +61,9 @@ record LeaderMethod(String beanName, Class<?> type, Method method) {
                 || Flux.class.isAssignableFrom(method.getReturnType()),
                 "it returns " + method.getReturnType().getSimpleName(),
                 "Return a Mono, a Flux or a Flow, or make it a suspending function.");
+        require(!isCoroutine() || ClassUtils.isPresent(COROUTINES_BRIDGE, loader),
+                "it is a coroutine, and Kotlin's bridge to Reactor is missing",
+                "Add the dependency org.jetbrains.kotlinx:kotlinx-coroutines-reactor.");
         MergedAnnotations own = annotations();
         MergedAnnotations ofClass = MergedAnnotations.from(type, SearchStrategy.TYPE_HIERARCHY);
         require(!own.isPresent(Scheduled.class), "it also has @Scheduled, which would run it on every instance",
@@ -76,6 +82,8 @@ record LeaderMethod(String beanName, Class<?> type, Method method) {
         require(!AopUtils.isCglibProxy(bean) || (method.getModifiers() & (Modifier.PRIVATE | Modifier.FINAL)) == 0,
                 "it is private or final, so the bean's proxy cannot pass the call on",
                 "Make it overridable: in Kotlin, open.");
+        require(!AopUtils.isAopProxy(bean) || !suspendsForNothing(),
+                "it returns Nothing, which the bean's proxy cannot handle", "Declare its return type as Unit.");
         require(!AopUtils.isAopProxy(bean) || !KotlinDetector.isSuspendingFunction(method) || !returnsFlow(),
                 "it suspends and returns a Flow, which the bean's proxy collects in a coroutine whose end is unknown",
                 "Remove the modifier suspend.");
@@ -104,6 +112,12 @@ record LeaderMethod(String beanName, Class<?> type, Method method) {
         return KotlinDetector.isSuspendingFunction(method) || returnsFlow();
     }
 
+    /** Kotlin compiles that return type to {@code Continuation<?>}, and any other to a wildcard with a lower bound. */
+    private boolean suspendsForNothing() {
+        return KotlinDetector.isSuspendingFunction(method)
+                && method.getGenericParameterTypes()[0].getTypeName().endsWith("Continuation<?>");
+    }
+
     private boolean returnsFlow() {
         return MethodReflection.extendsAny(new MethodParameter(method, -1).getParameterType(),
                 List.of("kotlinx.coroutines.flow.Flow"));
@@ -123,8 +137,12 @@ record LeaderMethod(String beanName, Class<?> type, Method method) {
         return new LocksNotStartedException("@Leader on " + this + " cannot work: " + cause + ".", remedy, null);
     }
 
+    String name() {
+        return ClassUtils.getQualifiedMethodName(method);
+    }
+
     @Override
     public String toString() {
-        return ClassUtils.getQualifiedMethodName(method) + " in the bean '" + beanName + "'";
+        return name() + " in the bean '" + beanName + "'";
     }
 }

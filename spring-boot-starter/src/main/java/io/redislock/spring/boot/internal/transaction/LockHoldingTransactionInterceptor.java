@@ -72,8 +72,8 @@ public record LockHoldingTransactionInterceptor(MethodInterceptor delegate, bool
         Publisher<Object> transaction = type.adapter().toPublisher(result);
         return type.fromPublisher(type.adapter().isMultiValue()
                 ? Flux.deferContextual(context -> state.wrap(transaction, method, type, context))
-                : Mono.deferContextual(context ->
-                        ReactiveResultType.toMono(state.wrap(transaction, method, type, context))));
+                : Mono.deferContextual(context -> ReactiveResultType.toMono(ReprievedTransaction.around(
+                        state.wrap(transaction, method, type, context), context, () -> true))));
     }
 
     /** The state that all clones of one invocation share. */

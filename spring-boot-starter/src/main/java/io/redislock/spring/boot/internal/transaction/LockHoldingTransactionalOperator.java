@@ -4,6 +4,7 @@ import io.redislock.reactor.internal.work.CallContext;
 import io.redislock.reactor.internal.work.WorkScope;
 import io.redislock.spring.boot.internal.coroutine.SubscribedCoroutines;
 import io.redislock.spring.boot.internal.transaction.kept.CommitCheck;
+import java.util.concurrent.atomic.AtomicBoolean;
 import org.reactivestreams.Publisher;
 import org.springframework.transaction.reactive.TransactionCallback;
 import org.springframework.transaction.reactive.TransactionalOperator;
@@ -32,11 +33,17 @@ final class LockHoldingTransactionalOperator implements TransactionalOperator {
     @Override
     public <T> Flux<T> execute(TransactionCallback<T> action) {
         return Flux.deferContextual(context -> {
+            AtomicBoolean singleResult = new AtomicBoolean();
+            TransactionCallback<T> noted = status -> {
+                Publisher<T> body = action.doInTransaction(status);
+                singleResult.set(body instanceof Mono);
+                return body;
+            };
             WorkScope scope = CallContext.of(context).inheritedOrThreadScope();
-            return scope == null
-                    ? delegate.execute(status -> CommitCheck.registerAfter(action.doInTransaction(status),
+            return ReprievedTransaction.around(scope == null
+                    ? delegate.execute(status -> CommitCheck.registerAfter(noted.doInTransaction(status),
                             CommitCheck.isOutsideTransactions(context)))
-                    : executeUnderLock(action, scope);
+                    : executeUnderLock(noted, scope), context, singleResult::get);
         });
     }
 

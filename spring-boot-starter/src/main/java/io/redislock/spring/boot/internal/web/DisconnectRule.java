@@ -10,8 +10,10 @@ import org.springframework.http.HttpHeaders;
 import org.springframework.http.HttpMethod;
 import org.springframework.http.MediaType;
 import org.springframework.http.server.reactive.ServerHttpRequest;
+import org.springframework.http.server.reactive.ServerHttpRequestDecorator;
 import org.springframework.http.server.reactive.ServerHttpResponse;
 import org.springframework.web.server.ServerWebExchange;
+import reactor.netty.channel.ChannelOperations;
 
 /**
  * Decides which work may finish after the client has disconnected. Work with a single result usually may. A stream is
@@ -59,6 +61,12 @@ record DisconnectRule(ServerHttpRequest request, ServerHttpResponse response,
         return !isReading() || !(response.isCommitted()
                 || isOfEvents(response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE))
                 || isOfEvents(request.getHeaders().getFirst(HttpHeaders.ACCEPT)));
+    }
+
+    /** Ask only if work can outlast the client, which means that the server is Reactor Netty. */
+    boolean hasClientLeft() {
+        return ServerHttpRequestDecorator.<Object>getNativeRequest(request) instanceof ChannelOperations<?, ?> open
+                && !open.channel().isActive();
     }
 
     private boolean isReading() {

@@ -7,7 +7,12 @@ import io.redislock.reactor.internal.time.Deadlines;
 import io.redislock.reactor.internal.time.TimeSource;
 import io.redislock.reactor.internal.work.EnclosingRequest;
 import io.redislock.reactor.internal.work.EnclosingWork;
+import io.redislock.reactor.internal.work.FinishingWork;
+import io.redislock.reactor.internal.work.Reprieve;
 import io.redislock.reactor.internal.work.WorkKind;
+import io.redislock.reactor.internal.work.WorkScope;
+import io.redislock.spring.boot.internal.transaction.ReprievedTransaction;
+import java.time.Duration;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -17,10 +22,14 @@ import org.springframework.http.server.reactive.ServerHttpResponse;
 import reactor.core.Disposable;
 import reactor.core.Disposables;
 import reactor.core.publisher.Mono;
+import reactor.util.context.Context;
 import reactor.util.context.ContextView;
 
 /** The state of a request that is created lazily, at its first lock call or when its client disconnects. */
 public final class LockedRequest implements EnclosingRequest, KeepingResponse {
+
+    private static final String OVERDUE = "It has not finished within one expiry after its client left. Raise the "
+            + "lock's expiry, or set stopOnCancel if it is safe to stop halfway";
 
     private final ServerHttpResponse response;
     private final DisconnectRule rule;
@@ -33,10 +42,12 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
     private final Disposable.Swap singleBody = Disposables.swap();
     private final AtomicBoolean calledLock = new AtomicBoolean();
     private volatile boolean begun;
-    private volatile boolean over;
     private volatile boolean hasLateBuffers;
     private volatile boolean writingFile;
+    private volatile boolean written;
     private volatile boolean delivered;
+    private volatile @Nullable Long overAtNanos;
+    private volatile ContextView futileWrite = Context.empty();
 
     /** @param loop {@code null} if the server does not run on Netty */
     LockedRequest(DisconnectRule rule, DroppedBody streamedBody, @Nullable RequestLoop loop,
@@ -61,7 +72,7 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
         if (delivered) {
             return;
         }
-        response.beforeCommit(() -> Mono.defer(this::preventFutileWrite));
+        response.beforeCommit(() -> Mono.deferContextual(this::preventFutileWrite));
         if (response.isCommitted()) {
             singleBody.dispose();
         }
@@ -76,7 +87,8 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
      * A response without a body does not fail, and further steps may follow it. If the work has returned pooled buffers
      * after the disconnect, a streamed body is read to its end, because a cancel would leak them.
      */
-    private Mono<Void> preventFutileWrite() {
+    private Mono<Void> preventFutileWrite(ContextView write) {
+        futileWrite = write;
         Mono<Void> drain = hasLateBuffers ? streamedBody.prepareDrain() : null;
         if (drain == null && response.getHeaders().getFirst(HttpHeaders.CONTENT_TYPE) == null) {
             singleBody.dispose();
@@ -91,6 +103,7 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
      * cancel the filters that wait for the release.
      */
     Mono<Void> afterWrite() {
+        written = true;
         delivered = outlastsClient && locks.keepsLease();
         return locks.release();
     }
@@ -105,7 +118,7 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
     }
 
     private Mono<Void> cleanUp() {
-        over = true;
+        overAtNanos = System.nanoTime();
         if (calledLock.get()) {
             streamedBody.cancelIfUnread(response);
         }
@@ -140,7 +153,7 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
             if (DisconnectRule.isOnNetty(response)) {
                 CutOffBody.protect(rule.request());
             }
-            if (over) {
+            if (overAtNanos != null) {
                 streamedBody.cancelIfUnread(response);
             }
         }
@@ -155,6 +168,35 @@ public final class LockedRequest implements EnclosingRequest, KeepingResponse {
         }
         return outlastsClient && started.kind() != WorkKind.BARE_HANDLE ? work.track(started, rule.awaits(started))
                 : Disposables.disposed();
+    }
+
+    @Override
+    public @Nullable Reprieve findReprieve(ContextView caller, Work started) {
+        if (!outlastsClient || !rule.awaits(started) || !rule.mayWait()) {
+            return null;
+        }
+        return ReprievedTransaction.passToTransaction(new Reprieve(started.time(), () ->
+                isBodyCutOff() && !enclosesFutileWrite(started)
+                        ? started.expiry().minus(work.timeSinceDisconnect()) : Duration.ZERO, OVERDUE), caller);
+    }
+
+    /**
+     * Whether a cancel comes from a streamed body whose client has left. The body cancels its source by itself, often
+     * before the server cancels the request. A much later cancel is that of a job with the request's context.
+     */
+    private boolean isBodyCutOff() {
+        Long over = overAtNanos;
+        return response.isCommitted() && !written && rule.mayWait() && rule.hasClientLeft()
+                && (over == null || System.nanoTime() - over < FinishingWork.CANCEL_IN_TRANSIT.toNanos());
+    }
+
+    /** The lock or transaction of a filter has nothing left to finish but that write. */
+    private boolean enclosesFutileWrite(Work started) {
+        EnclosingWork scope = WorkScope.current(futileWrite);
+        while (scope != null && scope != started.scope()) {
+            scope = scope.outer();
+        }
+        return scope != null || futileWrite.hasKey(ReprievedTransaction.class);
     }
 
     @Override

@@ -61,6 +61,11 @@ final class RequestWork {
         return ended || disconnect != null;
     }
 
+    Duration timeSinceDisconnect() {
+        Disconnect left = disconnect;
+        return left == null ? Duration.ZERO : Duration.ofNanos(System.nanoTime() - left.atNanos);
+    }
+
     // ---- the server's side -----------------------------------------------------------------------------------------
 
     /**
@@ -216,6 +221,7 @@ final class RequestWork {
     /** The fields that can change are guarded by the request's monitor. */
     private static final class Disconnect {
 
+        final long atNanos = System.nanoTime();
         final Duration limit;
         final Disposable.Swap deadline = Disposables.swap();
         /** Emits when the cancel has been passed on, or the request has ended without it. */

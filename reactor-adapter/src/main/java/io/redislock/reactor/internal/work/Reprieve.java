@@ -1,0 +1,37 @@
+package io.redislock.reactor.internal.work;
+
+import io.redislock.reactor.internal.time.TimeSource;
+import java.time.Duration;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+
+/**
+ * Lets work with a single result finish although the stream around it is cancelled, because its leader stops or its
+ * client has left.
+ *
+ * <p>A cancel does not say where it comes from, so the leader or the request is asked when it arrives. Only the
+ * outermost work ignores it. Any cancel inside that work is therefore the application's own, and goes through.
+ *
+ * @param timeLeft how much longer the work may run, which is positive only after the stop or the disconnect
+ * @param overdue the message for work that has used that time up
+ */
+public record Reprieve(TimeSource time, Supplier<Duration> timeLeft, String overdue) {
+
+    /**
+     * Returns {@code null} if the cancel must stop the work. Otherwise the result emits if the work must stop after
+     * all, because its time is over or an enclosing lock is lost.
+     *
+     * @param enclosing the work around the cancelled one, whose release must already be deferred
+     */
+    public @Nullable Mono<Throwable> tryGrant(@Nullable EnclosingWork enclosing) {
+        Duration left = timeLeft.get();
+        if (left.isZero() || left.isNegative() || enclosing != null && !enclosing.allowsReprieve()) {
+            return null;
+        }
+        return Flux.<Throwable>merge(enclosing == null ? Flux.empty() : enclosing.lockLosses(),
+                time.delayThenLeaveTimerThread(left).map(tick -> new TimeoutException(overdue))).next();
+    }
+}

@@ -1,0 +1,102 @@
+package io.redislock.spring.boot.recipes;
+
+import io.redislock.spring.boot.Contexts;
+import io.redislock.test.InMemoryLocks;
+import io.redislock.testsupport.Await;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.springframework.boot.test.context.runner.ApplicationContextRunner;
+import reactor.core.publisher.Flux;
+import reactor.core.publisher.Mono;
+import reactor.test.scheduler.VirtualTimeScheduler;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+/** Runs the manual's Java leaders. */
+class LeaderRecipesTest {
+
+    private final InMemoryLocks locks = new InMemoryLocks();
+    private final ApplicationContextRunner runner = Contexts.runner().withPropertyValues("redislock.in-memory=true")
+            .withBean(InMemoryLocks.class, () -> locks);
+
+    @AfterEach
+    void restoreTime() {
+        VirtualTimeScheduler.reset();
+    }
+
+    @Test
+    void relayLosesNoChangeToAFailureAHangOrARestart() {
+        VirtualTimeScheduler time = VirtualTimeScheduler.getOrSet();
+        UnreliableFeed feed = new UnreliableFeed();
+
+        runner.withBean(ChangeRelay.class, () -> new ChangeRelay(feed)).run(context -> {
+            time.advanceTimeBy(Duration.ofSeconds(15));
+            context.stop();
+            context.start();
+            time.advanceTimeBy(Duration.ofSeconds(1));
+        });
+
+        assertThat(feed.sent).containsExactly(1L, 2L, 2L, 3L, 3L, 4L, 4L, 5L);
+    }
+
+    @Test
+    void sessionRunsOnlyDuringATerm() {
+        List<String> events = new CopyOnWriteArrayList<>();
+        SessionKeeper keeper = new SessionKeeper(new SessionKeeper.Session() {
+            @Override
+            public void start() {
+                events.add("start");
+            }
+
+            @Override
+            public void stop() {
+                events.add("stop");
+            }
+        });
+
+        runner.withBean(SessionKeeper.class, () -> keeper).run(context -> {
+            Await.until("it starts", () -> events.size() == 1);
+            locks.makeBusy("session");
+            Await.until("it stops", () -> events.size() == 2);
+            locks.makeFree("session");
+            Await.until("it starts again", () -> events.size() == 3);
+        });
+
+        Await.until("it stops again", () -> events.equals(List.of("start", "stop", "start", "stop")));
+    }
+
+    /** The first try fails for the second change, and hangs for the third and the fourth. */
+    private static final class UnreliableFeed implements ChangeRelay.Feed {
+
+        private final List<Long> sent = new CopyOnWriteArrayList<>();
+        private volatile long checkpoint;
+
+        @Override
+        public Mono<Long> loadCheckpoint() {
+            return Mono.just(checkpoint);
+        }
+
+        @Override
+        public Flux<ChangeRelay.Change> changesAfter(long position) {
+            return Flux.range(1, 5).skip(position).map(next -> new ChangeRelay.Change(next, ""))
+                    .concatWith(Flux.never());
+        }
+
+        @Override
+        public Mono<Void> publish(ChangeRelay.Change change) {
+            boolean works = sent.contains(change.position()) || change.position() % 4 == 1;
+            sent.add(change.position());
+            return works ? Mono.empty() : change.position() == 2 ? Mono.error(new IOException("down")) : Mono.never();
+        }
+
+        @Override
+        public Mono<Void> saveCheckpoint(long position) {
+            checkpoint = position;
+            return Mono.empty();
+        }
+    }
+}
