@@ -158,6 +158,59 @@ tests:
               runbook_url: runbook.md#judge-the-holder
       - {alertname: LockStuck, eval_time: 8m}
 
+  # Scrapes rarely see the short terms of a failing leader, and never see the last moments of a process.
+  - name: a leader fires while its terms fail at once, and resolves when it works again
+    interval: 15s
+    input_series:
+      - series: &leadsA redislock_leader{job="shop", instance="a", task="Relay.run"}
+        values: 1x39 0x11 1 0x26 1x80
+      - series: &leadsB redislock_leader{job="shop", instance="b", task="Relay.run"}
+        values: 0x160
+      - series: &failedA redislock_leader_terms_total{job="shop", instance="a", task="Relay.run", outcome="failed"}
+        values: 0x39 1+1x39 40x80
+    alert_rule_test:
+      - {alertname: LeaderNotWorking, eval_time: 13m}
+      - &notWorking
+        alertname: LeaderNotWorking
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: shop, task: Relay.run, severity: critical}
+            exp_annotations:
+              summary: For five minutes, Relay.run has mostly had no leader, or has kept failing
+              runbook_url: leaders.md#monitoring
+      - {<<: *notWorking, eval_time: 20m}
+      - {alertname: LeaderNotWorking, eval_time: 23m}
+
+  - name: a leader whose terms keep failing fires, although every scrape sees it lead
+    interval: 1m
+    input_series:
+      - {series: *leadsA, values: 1x30}
+      - {series: *failedA, values: 0x9 6+6x20}
+    alert_rule_test:
+      - {alertname: LeaderNotWorking, eval_time: 14m}
+      - {<<: *notWorking, eval_time: 16m}
+
+  - name: a leader that is never elected fires, unless its method is removed or another namespace has the problem
+    interval: 1m
+    input_series:
+      - {series: *leadsA, values: 0x9 stale}
+      - series: redislock_leader{namespace="live", job="shop", instance="a", task="Relay.run"}
+        values: 1x20
+    alert_rule_test:
+      - {alertname: LeaderNotWorking, eval_time: 3m}
+      - {<<: *notWorking, eval_time: 5m}
+      - {alertname: LeaderNotWorking, eval_time: 10m}
+
+  - name: a rolling restart, a kill and a single failure of a leader are quiet
+    interval: 1m
+    input_series:
+      - {series: *leadsA, values: 1x9 stale 0 0 0 1x6 stale _x20}
+      - {series: *leadsB, values: 0x10 1 stale 0x8 1x7 0 1x10}
+      - series: redislock_leader_terms_total{job="shop", instance="b", task="Relay.run", outcome="failed"}
+        values: 0x11 stale 0x16 1x11
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertname="LeaderNotWorking"}[1h])', eval_time: 40m, exp_samples: []}
+
   - name: a miss, or a cut-off after a loss, fires for ten minutes, also before the instance's first scrape
     interval: 1m
     input_series:
@@ -237,6 +290,15 @@ tests:
       - {series: *up, values: _x100 1 stale}
     alert_rule_test:
       - {<<: *withoutSuccess, eval_time: 165m}
+
+  - name: a failed scrape repeats no alert, even if only the application sets the namespace
+    interval: 1m
+    input_series:
+      - series: redislock_losses_total{namespace="live", job="shop", instance="a", lock="orders", reason="expired"}
+        values: 1x19 stale 1x30
+      - {series: *up, values: 1x19 0 1x30}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 30m, exp_samples: []}
 
   - name: a success in another namespace silences nothing
     interval: 1m

@@ -7,11 +7,13 @@
 # A lock's counters appear at its first use, so the first scrape may already include an event, which increase() misses.
 # Each rule on a counter therefore has three cases:
 #   1. It has risen in the last ten minutes.
-#   2. It is positive and new: it was absent ten minutes ago, and not because the scrape failed.
+#   2. It is positive and new: it was absent ten minutes ago, and not because the scrape failed. "up" lacks the label
+#      "namespace" if only the application sets it.
 #   3. It is positive in a process that is younger than that. It may have had the same value before the restart.
 #
 # A service is identified by its targets' labels "namespace" and "job". If another label separates your environments,
-# put its name in place of "namespace".
+# put its name in place of "namespace". Namespaces that share their locks, as blue and green do, are one service: remove
+# "namespace" from the rules for jobs and leaders, or they fire in the one whose instances only wait.
 #
 # No alert is critical for the lock named "cache". It belongs to single-flight caches, whose callers go on without it.
 groups:
@@ -23,7 +25,8 @@ groups:
             increase(redislock_losses_total{reason!="closed"}[10m]) > 0
             or (redislock_losses_total{reason!="closed"} > 0
               unless redislock_losses_total{reason!="closed"} offset 10m
-              unless on (namespace, job, instance) up offset 10m == 0)
+              unless on (namespace, job, instance) up offset 10m == 0
+              unless on (job, instance) up{namespace=""} offset 10m == 0)
             or (redislock_losses_total{reason!="closed"} > 0
               and on (namespace, job, instance) time() - process_start_time_seconds < 600)
           )
@@ -39,7 +42,8 @@ groups:
             increase(redislock_renewals_total{outcome="suspect"}[10m]) > 0
             or (redislock_renewals_total{outcome="suspect"} > 0
               unless redislock_renewals_total{outcome="suspect"} offset 10m
-              unless on (namespace, job, instance) up offset 10m == 0)
+              unless on (namespace, job, instance) up offset 10m == 0
+              unless on (job, instance) up{namespace=""} offset 10m == 0)
             or (redislock_renewals_total{outcome="suspect"} > 0
               and on (namespace, job, instance) time() - process_start_time_seconds < 600)
           )
@@ -66,7 +70,8 @@ groups:
               and redislock_acquire_seconds_count{outcome="unavailable"} > 0
             or (redislock_acquire_seconds_count{outcome="unavailable"} > 0
               unless redislock_acquire_seconds_count{outcome="unavailable"} offset 10m
-              unless on (namespace, job, instance) up offset 10m == 0)
+              unless on (namespace, job, instance) up offset 10m == 0
+              unless on (job, instance) up{namespace=""} offset 10m == 0)
             or (redislock_acquire_seconds_count{outcome="unavailable"} > 0
               and on (namespace, job, instance) time() - process_start_time_seconds < 600)
           )
@@ -83,7 +88,8 @@ groups:
             increase(redislock_refusals_total[10m]) > 0
             or (redislock_refusals_total > 0
               unless redislock_refusals_total offset 10m
-              unless on (namespace, job, instance) up offset 10m == 0)
+              unless on (namespace, job, instance) up offset 10m == 0
+              unless on (job, instance) up{namespace=""} offset 10m == 0)
             or (redislock_refusals_total > 0
               and on (namespace, job, instance) time() - process_start_time_seconds < 600)
           )
@@ -102,7 +108,8 @@ groups:
             increase(redislock_ticks_total[10m]) > 0
             or (redislock_ticks_total > 0
               unless redislock_ticks_total offset 10m
-              unless on (namespace, job, instance) up offset 10m == 0)
+              unless on (namespace, job, instance) up offset 10m == 0
+              unless on (job, instance) up{namespace=""} offset 10m == 0)
             or (redislock_ticks_total > 0
               and on (namespace, job, instance) time() - process_start_time_seconds < 600)
           )
@@ -114,7 +121,8 @@ groups:
             increase(redislock_ticks_started_total[10m]) > 0
             or (redislock_ticks_started_total > 0
               unless redislock_ticks_started_total offset 10m
-              unless on (namespace, job, instance) up offset 10m == 0)
+              unless on (namespace, job, instance) up offset 10m == 0
+              unless on (job, instance) up{namespace=""} offset 10m == 0)
             or (redislock_ticks_started_total > 0
               and on (namespace, job, instance) time() - process_start_time_seconds < 600)
           )
