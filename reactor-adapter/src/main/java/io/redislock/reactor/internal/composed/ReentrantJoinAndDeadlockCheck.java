@@ -10,7 +10,9 @@ import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.internal.work.EnclosingLocks;
 import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
+import java.time.Duration;
 import java.util.List;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import reactor.util.context.ContextView;
 
@@ -20,6 +22,9 @@ import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
  * Handles a call for a key that the enclosing work may already hold. A reentrant call joins that lease without sending
  * a command. Any other call acquires as usual, with a warning if it would wait for the enclosing work. Either kind
  * fails if it would upgrade a read lock to the write lock.
+ *
+ * <p>A read lock inside a read lock joins too, where it can. A second lease would wait behind a writer that waits for
+ * the first, and readers may overlap anyway.
  *
  * @param issuer identifies the locks on which the call is made
  */
@@ -73,6 +78,42 @@ public record ReentrantJoinAndDeadlockCheck(Object issuer, LockKey key, LockOpti
             throw cannotAcquireError(rejectionReason);
         }
         return null;
+    }
+
+    /**
+     * Returns a new handle for an enclosing read lock, or {@code null} if none can serve this call.
+     *
+     * @param isJob whether the call may outlast the enclosing work, and so needs a lease that lasts as long as its own
+     */
+    public @Nullable RedisLock joinEnclosingReader(EnclosingLocks enclosing, ContextView context,
+            BooleanSupplier isJob) {
+        if (!options.isReadLock() || !options.holdAtLeast().isZero() || !options.holdAfter().isZero()
+                || enclosing.countReentrantCalls() >= MAX_DEPTH) {
+            return null;
+        }
+        for (UndecoratedGrantedLock grant : enclosing.findGrantsForKey(key)) {
+            boolean serves = grant.options().isReadLock() && grant.isAcquired()
+                    && findReasonNotToJoin(grant, "outer") == null
+                    && (longestHold(grant.options()).compareTo(longestHold(options)) >= 0 || !isJob.getAsBoolean());
+            UndecoratedGrantedLock joined = serves ? grant.join(context) : null;
+            if (joined != null) {
+                return (RedisLock) joined.handle();
+            }
+        }
+        return null;
+    }
+
+    private static Duration longestHold(LockOptions options) {
+        return options.maxHold().orElse(options.expiry());
+    }
+
+    /** Call this when the call has found its semaphore full. With one permit, it has been warned already. */
+    public void warnIfEnclosingWorkHoldsPermit(EnclosingLocks enclosing) {
+        if (key.sharing().maxHolders() > 1 && enclosing.findGrantsForKey(key).stream()
+                .anyMatch(grant -> grant.issuer() == issuer && grant.isAcquired())) {
+            LOCK_LOG.warn("A call for the lock {} may wait for itself: all permits are taken, and the enclosing work "
+                    + "holds one. Set reentrant() on the inner call to share that permit", WireText.shown(key.name()));
+        }
     }
 
     /** Returns the end of a sentence about the lease's holder, or {@code null} if the lease can serve this call. */
