@@ -19,6 +19,8 @@ import java.time.Duration;
 import java.util.UUID;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledForJreRange;
+import org.junit.jupiter.api.condition.JRE;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.Arguments;
@@ -89,6 +91,16 @@ class DisplacedJedisTest {
         "redislock.connection.url=${spring.data.redis.url}", "spring.main.lazy-initialization=true"})
     void itDoesNotMatterWhereTheLocksAre(String property) {
         assertThat(refusalOf(service(PROPERTIES, POOL + property))).contains("client-type");
+    }
+
+    @Test
+    @EnabledForJreRange(min = JRE.JAVA_21)
+    void virtualThreadsNeedTheClientTypeToo() {
+        String settings = POOL + "spring.threads.virtual.enabled=true\n";
+        String remedy = "spring.data.redis.client-type=jedis";
+        assertThat(refusalOf(service(PROPERTIES, settings))).contains(remedy);
+
+        assertStartsWith(JedisConnectionFactory.class, service(PROPERTIES, settings + remedy));
     }
 
     @Test

@@ -21,7 +21,8 @@ public final class DisplacedJedisCheck {
 
     private static final String CLIENT_TYPE = "spring.data.redis.client-type";
     private static final ConfigurationPropertyName JEDIS = ConfigurationPropertyName.of("spring.data.redis.jedis");
-    private static final String FACTORY = "redisConnectionFactory";
+    private static final List<String> FACTORIES =
+            List.of("redisConnectionFactory", "redisConnectionFactoryVirtualThreads");
     private static final List<String> BOOT_PACKAGES = List.of(
             "org.springframework.boot.data.redis.autoconfigure", // since Boot 4
             "org.springframework.boot.autoconfigure.data.redis");
@@ -31,12 +32,13 @@ public final class DisplacedJedisCheck {
 
     /** @throws LocksNotStartedException if Spring Boot has chosen Lettuce although Jedis is present and configured */
     public static void check(ConfigurableListableBeanFactory beans, Environment environment) {
-        if (environment.containsProperty(CLIENT_TYPE) || !beans.containsBeanDefinition(FACTORY)
+        if (environment.containsProperty(CLIENT_TYPE)
                 || !ClassUtils.isPresent("redis.clients.jedis.Jedis", beans.getBeanClassLoader())) {
             return;
         }
-        String maker = beans.getBeanDefinition(FACTORY).getFactoryBeanName();
-        BOOT_PACKAGES.stream().filter(boot -> (boot + ".LettuceConnectionConfiguration").equals(maker)).findFirst()
+        List<String> makers = FACTORIES.stream().filter(beans::containsBeanDefinition)
+                .map(name -> beans.getBeanDefinition(name).getFactoryBeanName()).toList();
+        BOOT_PACKAGES.stream().filter(boot -> makers.contains(boot + ".LettuceConnectionConfiguration")).findFirst()
                 .flatMap(boot -> findProperties(environment).or(() -> findCustomizer(beans, boot)))
                 .ifPresent(setting -> {
                     throw new LocksNotStartedException("Spring Boot has chosen Lettuce, which reactive-redis-lock "
