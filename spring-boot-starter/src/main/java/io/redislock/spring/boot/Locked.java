@@ -161,8 +161,8 @@ public @interface Locked {
     /**
      * {@return the findings about this method that are neither to be logged nor to fail the startup or a call, because
      * the code is meant that way} Each message that can be suppressed gives its name, such as {@code self-call} or
-     * {@code repeated-job}. {@code self-call} allows the calls on {@code this} that this method makes, and those that
-     * it receives.
+     * {@code repeated-job}. {@code self-call} allows the calls on {@code this} that this method receives, and those
+     * that it makes to methods with the same key expression.
      */
     String[] suppressWarnings() default {};
 }

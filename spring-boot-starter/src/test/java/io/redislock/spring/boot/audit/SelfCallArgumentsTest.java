@@ -10,6 +10,7 @@ import java.lang.reflect.Method;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -51,13 +52,23 @@ class SelfCallArgumentsTest {
                 .endsWith("set suppressWarnings = \"self-call\" on transfer."));
     }
 
+    @Test
+    void suppressionOnTheCallerCoversOnlyItsOwnKeyExpression() {
+        runner.withBean(SuppressedWithAnotherKey.class).run(context -> assertThat(Refusal.linesOf(context))
+                .singleElement().asString().contains("SuppressedWithAnotherKey.pay calls it on this",
+                        "covers only methods with the same key expression")
+                .endsWith("set suppressWarnings = \"self-call\" on reserve."));
+    }
+
+    /** The first transfer has two equal keys. */
     @ParameterizedTest
-    @ValueSource(classes = {WithBothKeys.class, ThroughTheProxy.class, WithPlainMethod.class})
+    @ValueSource(classes = {WithBothKeys.class, ThroughTheProxy.class, WithAnotherBean.class, WithPlainMethod.class,
+        WithTheSameLock.class, SuppressedOnTheCaller.class, SuppressedOnTheCalled.class})
     void eachRemedyKeepsAllCredits(Class<? extends Bank> remedy) {
-        runner.withBean(remedy).run(context -> {
+        runner.withBean("bank", remedy).withBean("accounts", Accounts.class).run(context -> {
             Bank bank = context.getBean(remedy);
 
-            Flux.range(0, 100).flatMap(from -> bank.transfer("from-" + from, "to")).blockLast(Await.PATIENCE);
+            Flux.range(0, 100).flatMap(from -> bank.transfer("no-" + from, "no-0")).blockLast(Await.PATIENCE);
 
             assertThat(bank.balance()).isEqualTo(100);
         });
@@ -79,6 +90,11 @@ class SelfCallArgumentsTest {
 
         @Locked(KEY)
         Mono<Void> creditBoxed(Long id) {
+            return addOne();
+        }
+
+        @Locked(KEY)
+        Mono<Void> creditAny(Object id) {
             return addOne();
         }
 
@@ -221,6 +237,94 @@ class SelfCallArgumentsTest {
             return id == 0 ? Mono.empty() : recursive(id / 2);
         }
 
+        @Locked(KEY)
+        Mono<Void> changedBeforeAContinue(String id, List<String> others) {
+            String account = id;
+            for (String other : others) {
+                credit(account).subscribe();
+                account = other;
+                if (other.isEmpty()) {
+                    continue;
+                }
+                account = id;
+            }
+            return Mono.empty();
+        }
+
+        @Locked(KEY)
+        Mono<Void> changedWhenTheExceptionIsThrown(String id, String to) {
+            String account = id;
+            try {
+                account = to;
+                Long.parseLong(account);
+                account = id;
+                return Mono.empty();
+            } catch (NumberFormatException failed) {
+                return credit(account);
+            }
+        }
+
+        @Locked(KEY)
+        Mono<Void> notYetSetWhenTheExceptionIsThrown(String id, String to) {
+            String account = to;
+            try {
+                Long.parseLong(account);
+                account = id;
+            } catch (NumberFormatException failed) {
+                last = to;
+            }
+            return credit(account);
+        }
+
+        @Locked(KEY)
+        Mono<Void> thisInOneBranch(String id, String to, Accounts accounts) {
+            if (accounts == null) {
+                accounts = this;
+            }
+            return accounts.credit(to);
+        }
+
+        @Locked(KEY)
+        Mono<Void> shadowedInAClass(String id, Mono<String> to) {
+            return to.flatMap(new Function<String, Mono<Void>>() {
+                @Override
+                public Mono<Void> apply(String account) {
+                    return id.isEmpty() ? Mono.empty() : later(account);
+                }
+
+                private Mono<Void> later(String id) {
+                    return Mono.defer(() -> credit(id));
+                }
+            });
+        }
+
+        @Locked(KEY)
+        Mono<Void> privateMethodOfAnInnerClass(String id, String to) {
+            return new Clerk().book(to);
+        }
+
+        @Locked(KEY)
+        Mono<Void> narrowed(Long id) {
+            return creditNumber(id.intValue());
+        }
+
+        @Locked(KEY)
+        Mono<Void> truncated(Number id) {
+            return creditNumber(id.longValue());
+        }
+
+        @Locked(KEY)
+        Mono<Void> codeOfACharacter(Character id) {
+            return creditNumber(id);
+        }
+
+        class Clerk {
+
+            private Mono<Void> book(String account) {
+                return credit(account);
+            }
+        }
+
         private Mono<Void> first(String one, String other) {
             return credit(one);
         }
@@ -277,6 +381,81 @@ class SelfCallArgumentsTest {
             return creditNumber(id);
         }
 
+        @Locked(KEY)
+        Mono<Void> boxedShort(short id) {
+            return creditAny(id);
+        }
+
+        @Locked(KEY)
+        Mono<Void> unboxedShort(Short id) {
+            return creditNumber(id);
+        }
+
+        @Locked(KEY)
+        Mono<Void> castAndUnboxed(Object id) {
+            return creditNumber((Long) id);
+        }
+
+        @Locked(KEY)
+        Mono<Void> inTheSlotOfAnEarlierVariable(String id, List<String> notes) {
+            for (String note : notes) {
+                Objects.requireNonNull(note);
+            }
+            final String account = id;
+            try {
+                return notes.isEmpty() ? Mono.empty() : credit(account);
+            } catch (IllegalStateException failed) {
+                return credit(account);
+            }
+        }
+
+        @Locked(KEY)
+        Mono<Void> changedOnlyWhereTheCallIsNotReached(String id, String to) {
+            if (id.isEmpty()) {
+                id = to;
+                return Mono.error(new IllegalArgumentException(id));
+            }
+            return credit(id);
+        }
+
+        @Locked(KEY)
+        Mono<Void> inALambdaInAClass(String id) {
+            return Mono.defer(new Supplier<Mono<Void>>() {
+                @Override
+                public Mono<Void> get() {
+                    return Mono.defer(() -> credit(id)).then(again(id));
+                }
+
+                private Mono<Void> again(String account) {
+                    return credit(account);
+                }
+            });
+        }
+
+        @Locked(KEY)
+        Mono<Void> inAClassInAClass(String id) {
+            return Mono.defer(new Supplier<Mono<Void>>() {
+                @Override
+                public Mono<Void> get() {
+                    return Mono.defer(new Supplier<Mono<Void>>() {
+                        @Override
+                        public Mono<Void> get() {
+                            return credit(id);
+                        }
+                    });
+                }
+            });
+        }
+
+        @Locked(KEY)
+        Mono<Void> thisReplacedByTheProxy(String id, String to, Accounts proxy) {
+            Accounts accounts = this;
+            if (proxy != null) {
+                accounts = proxy;
+            }
+            return accounts.credit(to);
+        }
+
         @Locked("'all'")
         Mono<Void> keyThatReadsNoArgument(Flux<String> ids) {
             return ids.concatMap(this::creditUnderOneKey).then();
@@ -297,6 +476,19 @@ class SelfCallArgumentsTest {
         @Locked(KEY)
         Mono<Void> transfer(String id, String to) {
             return credit(to);
+        }
+    }
+
+    static class SuppressedWithAnotherKey extends Accounts {
+
+        @Locked(value = KEY, suppressWarnings = "self-call")
+        Mono<Void> pay(String id, String sku) {
+            return Mono.just(id).flatMap(this::credit).then(reserve(sku));
+        }
+
+        @Locked("'account:' + #sku")
+        Mono<Void> reserve(String sku) {
+            return addOne();
         }
     }
 
@@ -323,6 +515,55 @@ class SelfCallArgumentsTest {
         @Locked(KEY)
         Mono<Void> transfer(String id, String to) {
             return self.credit(to);
+        }
+    }
+
+    static class WithAnotherBean extends Bank {
+
+        @Autowired
+        private Accounts accounts;
+
+        @Override
+        @Locked(KEY)
+        Mono<Void> transfer(String id, String to) {
+            return accounts.credit(to);
+        }
+
+        @Override
+        int balance() {
+            return accounts.balance();
+        }
+    }
+
+    static class WithTheSameLock extends Bank {
+
+        @Override
+        @Locked("'account:' + #to")
+        Mono<Void> transfer(String id, String to) {
+            return credit(to);
+        }
+    }
+
+    static class SuppressedOnTheCaller extends Bank {
+
+        @Override
+        @Locked(value = KEY, suppressWarnings = "self-call")
+        Mono<Void> transfer(String from, String id) {
+            return Mono.just(id).flatMap(this::credit);
+        }
+    }
+
+    static class SuppressedOnTheCalled extends Bank {
+
+        @Override
+        @Locked("'account:' + #to")
+        Mono<Void> transfer(String id, String to) {
+            return Mono.just(to).flatMap(this::book);
+        }
+
+        @Locked(value = KEY, suppressWarnings = "self-call")
+        Mono<Void> book(String id) {
+            return addOne();
         }
     }
 

@@ -5,8 +5,10 @@ import io.redislock.spring.boot.Locked
 import io.redislock.spring.boot.support.Refusal
 import kotlinx.coroutines.coroutineScope
 import kotlinx.coroutines.flow.Flow
+import kotlinx.coroutines.flow.collect
 import kotlinx.coroutines.flow.flow
 import kotlinx.coroutines.flow.map
+import kotlinx.coroutines.flow.onEach
 import kotlinx.coroutines.launch
 import kotlinx.coroutines.yield
 import org.assertj.core.api.Assertions.assertThat
@@ -44,8 +46,17 @@ class KotlinSelfCallArgumentsTest {
         @Locked(KEY)
         open suspend fun creditBoxed(id: Long?) = yield()
 
+        @Locked(KEY)
+        open suspend fun creditShort(id: Short) = yield()
+
         @Locked("'account:' + #größe")
         open suspend fun creditInGerman(größe: String) = yield()
+
+        open suspend fun price(): Long = 1
+
+        open suspend fun user(): String = "user"
+
+        open suspend fun record(event: String, user: String) = yield()
     }
 
     open class Wrong : Accounts() {
@@ -78,6 +89,35 @@ class KotlinSelfCallArgumentsTest {
 
         @Locked(KEY)
         open fun itemOfAFlow(id: String, others: Flow<String>): Flow<Unit> = others.map { credit(it) }
+
+        @Locked(KEY)
+        open suspend fun itemInAFieldOfTheSameName(id: String, others: Flow<String>) {
+            coroutineScope {
+                record(id, user())
+                others.onEach { credit(it) }.collect()
+            }
+        }
+
+        @Locked(KEY)
+        open suspend fun changedWhileSuspended(id: String, to: String) {
+            var account = id
+            try {
+                account = to
+                yield()
+                account = id
+            } finally {
+                credit(account)
+            }
+        }
+
+        @Locked(KEY)
+        open suspend fun orADefault(id: Long?) = creditNumber(id ?: price())
+
+        @Locked(KEY)
+        open suspend fun narrowed(id: Int) = creditShort(id.toShort())
+
+        @Locked(KEY)
+        open suspend fun truncated(id: Number) = creditNumber(id.toLong())
     }
 
     open class Right : Accounts() {
@@ -117,6 +157,38 @@ class KotlinSelfCallArgumentsTest {
 
         @Locked(KEY)
         open fun inAFlow(id: String): Flow<Unit> = flow { emit(credit(id)) }.map { credit(id) }
+
+        @Locked(KEY)
+        open suspend fun besideSuspendingArguments(id: String) {
+            credit(id, price())
+            record("paid", user())
+        }
+
+        @Locked(KEY)
+        open suspend fun besideInlinedLambdas(id: String, amounts: List<Long>) {
+            val positive = amounts.filter { it > 0 }
+            credit(id, positive.sumOf { it * 2 })
+        }
+
+        @Locked(KEY)
+        open suspend fun required(id: Long?) = creditNumber(requireNotNull(id))
+
+        @Locked(KEY)
+        open suspend fun shortAfterASuspension(id: Short) {
+            yield()
+            creditShort(id)
+        }
+
+        @Locked(KEY)
+        open suspend fun retried(id: String) {
+            while (true) {
+                try {
+                    return credit(id, price())
+                } catch (failed: IllegalStateException) {
+                    record("failed: $failed", user())
+                }
+            }
+        }
 
         private suspend fun helper(account: String) {
             yield()

@@ -157,17 +157,23 @@ final class LockedBeanChecks {
         String withoutAnnotation = " For code that already has the lock, move the work to a method without @Locked, "
                 + "and call that.";
         LockedAnnotationDeclaration held = call.callersLock();
+        Findings called = findingsOf(call.lock());
         if (held == null) {
-            findingsOf(call.lock()).report(Mistake.SELF_CALL, finding + "runs without its lock", throughProxy
+            called.report(Mistake.SELF_CALL, finding + "runs without its lock", throughProxy
                     + " If the caller always means the same key, give it the same @Locked." + withoutAnnotation);
+            return;
+        }
+        finding += "runs under the caller's lock on " + held.normalizedKeyExpressions() + ". With the arguments that "
+                + "it is given, its own " + call.lock().normalizedKeyExpressions() + " may be another lock, which it "
+                + "does not take";
+        String remedy = throughProxy + " If the keys can be equal, also set reentrant = true on it, or the call waits "
+                + "for its own caller. Or add its key to the caller's keys, with options at least as strict, and pass "
+                + "on the caller's own parameters unchanged." + withoutAnnotation;
+        if (held.normalizedKeyExpressions().containsAll(call.lock().normalizedKeyExpressions())) {
+            called.reportCall(findingsOf(held), Mistake.SELF_CALL, finding, remedy);
         } else {
-            findingsOf(call.lock()).reportCall(findingsOf(held), Mistake.SELF_CALL, finding + "runs under the caller's "
-                    + "lock on " + held.normalizedKeyExpressions() + ". With the arguments that it is given, its own "
-                    + call.lock().normalizedKeyExpressions() + " may be another lock, which it does not take",
-                    throughProxy
-                    + " If the keys can be equal, also set reentrant = true on it, or the call waits for its own "
-                    + "caller. Or add its key to the caller's keys, with options at least as strict, and pass on the "
-                    + "caller's own parameters unchanged." + withoutAnnotation);
+            called.report(Mistake.SELF_CALL, finding,
+                    remedy + " The caller's suppressWarnings covers only methods with the same key expression.");
         }
     }
 

@@ -1,16 +1,15 @@
 package io.redislock.spring.boot.internal.audit;
 
 import io.redislock.spring.boot.internal.audit.ThisTrackingMethodVisitor.CallSite;
+import io.redislock.spring.boot.internal.audit.TracedVariables.Frame;
 import java.io.IOException;
 import java.io.InputStream;
 import java.lang.reflect.Modifier;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.function.BiFunction;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
@@ -18,8 +17,8 @@ import org.jspecify.annotations.Nullable;
 import org.springframework.asm.ClassReader;
 import org.springframework.asm.ClassVisitor;
 import org.springframework.asm.MethodVisitor;
+import org.springframework.asm.Opcodes;
 import org.springframework.asm.SpringAsmInfo;
-import org.springframework.asm.Type;
 
 /**
  * Lists the calls that a method makes, from its class file. An owner is a class's name in the internal form of
@@ -39,32 +38,34 @@ final class MethodScanner {
         this.isTypeOfBean = isTypeOfBean;
     }
 
-    /** Takes the {@link TracedVariables origins} at the method's start, and returns those of the fields at its end. */
-    Map<Object, Integer> scan(String owner, String signature, Map<Object, Integer> atStart, Consumer<CallSite> found) {
-        Set<Integer> reassigned = new HashSet<>();
-        // The end of a loop may change a variable that its start has read, so a pass that learns of one is repeated.
+    /** Takes the origins at the method's start, and returns those of the fields at its end. */
+    Map<Object, Origin> scan(String owner, String signature, Map<Object, Origin> atStart, Consumer<CallSite> found) {
+        Map<Integer, Frame> frames = new HashMap<>();
+        // The end of a loop may change a variable that its start has read, so a pass that changes a frame is repeated.
         while (true) {
-            int known = reassigned.size();
-            TracedVariables variables = new TracedVariables(atStart, reassigned);
+            Map<Integer, Frame> known = Map.copyOf(frames);
+            TracedVariables variables = new TracedVariables(owner, atStart, frames);
             List<CallSite> calls = new ArrayList<>();
-            visitMethods(owner, (each, parameterSlots) -> {
-                if (!each.equals(signature)) {
-                    return null;
-                }
-                variables.declareParameters(parameterSlots);
-                return new ThisTrackingMethodVisitor(variables, isTypeOfBean, calls::add);
-            });
-            if (reassigned.size() == known) {
+            visitMethods(owner, (each, access) -> each.equals(signature)
+                    ? new ThisTrackingMethodVisitor(variables, isTypeOfBean, calls::add) : null);
+            if (frames.equals(known)) {
                 calls.forEach(found);
-                return variables.fields();
+                return variables.fieldsAround(owner);
             }
         }
     }
 
-    List<String> signaturesOf(String owner) {
+    /**
+     * Returns the methods that any code may call on an instance. That leaves out constructors, the bodies of lambdas,
+     * and the helpers of an anonymous class.
+     */
+    List<String> exposedSignaturesOf(String owner) {
         List<String> signatures = new ArrayList<>();
-        visitMethods(owner, (signature, parameterSlots) -> {
-            signatures.add(signature);
+        visitMethods(owner, (signature, access) -> {
+            boolean hidden = (access & Opcodes.ACC_SYNTHETIC) != 0 || owner.matches(".*\\$\\d+");
+            if (!signature.startsWith("<") && !(hidden && (Modifier.isPrivate(access) || Modifier.isStatic(access)))) {
+                signatures.add(signature);
+            }
             return null;
         });
         return signatures;
@@ -76,8 +77,7 @@ final class MethodScanner {
             @Override
             public @Nullable MethodVisitor visitMethod(int access, String name, String descriptor,
                     @Nullable String generics, String @Nullable [] exceptions) {
-                int slots = (Type.getArgumentsAndReturnSizes(descriptor) >> 2) - (Modifier.isStatic(access) ? 1 : 0);
-                return visitors.apply(name + descriptor, slots);
+                return visitors.apply(name + descriptor, access);
             }
         };
         classFiles.computeIfAbsent(owner, this::readClassFile).filter(file -> !CONTINUATION.equals(file.getSuperName()))

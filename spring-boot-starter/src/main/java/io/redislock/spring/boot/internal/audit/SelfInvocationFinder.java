@@ -1,8 +1,9 @@
 package io.redislock.spring.boot.internal.audit;
 
-import static io.redislock.spring.boot.internal.audit.TracedVariables.BEAN;
+import static io.redislock.spring.boot.internal.audit.Origin.BEAN;
 
 import io.redislock.spring.boot.internal.audit.ThisTrackingMethodVisitor.CallSite;
+import io.redislock.spring.boot.internal.audit.TracedVariables.Field;
 import io.redislock.spring.boot.internal.locked.LockedAnnotationDeclaration;
 import io.redislock.spring.boot.internal.locked.MethodReflection;
 import java.lang.reflect.Executable;
@@ -73,7 +74,8 @@ final class SelfInvocationFinder {
             if (isEntryPoint(entry)) {
                 Optional<LockedAnnotationDeclaration> own = findLockedDeclaration(entry);
                 searchFromEntryPoint(entry, entry.getName(), Type.getMethodDescriptor(entry), (called, call) -> {
-                    List<Integer> passed = slotsOfArguments(call.descriptor()).stream().map(call::originOf).toList();
+                    List<Integer> passed = slotsOfArguments(call.descriptor()).stream().map(call::originOf)
+                            .map(Origin::position).toList();
                     if (own.filter(lock -> lock.coversLockOf(called, passed)).isEmpty()) {
                         found.add(new SelfCall(entry, called, own.orElse(null)));
                     }
@@ -93,7 +95,7 @@ final class SelfInvocationFinder {
         MethodReflection.allMethodsInHierarchy(type).stream().filter(Method::isBridge).forEach(bridge ->
                 runIgnoringReadErrors(() -> scanner.scan(Type.getInternalName(bridge.getDeclaringClass()),
                         bridge.getName() + Type.getMethodDescriptor(bridge), Map.of(0, BEAN), call -> {
-                            if (call.originOf(0) == BEAN && !call.name().equals(bridge.getName())) {
+                            if (call.originOf(0).equals(BEAN) && !call.name().equals(bridge.getName())) {
                                 found.computeIfAbsent(bridge, absent -> resolveCalledMethod(call));
                             }
                         })));
@@ -131,9 +133,11 @@ final class SelfInvocationFinder {
 
     private void searchFromEntryPoint(Executable entry, String name, String descriptor,
             BiConsumer<LockedAnnotationDeclaration, CallSite> found) {
-        Map<Object, Integer> origins = new HashMap<>(Map.of(0, BEAN));
+        Map<Object, Origin> origins = new HashMap<>(Map.of(0, BEAN));
         List<Integer> slots = slotsOfArguments(descriptor);
-        slots.forEach(slot -> origins.put(slot, slots.indexOf(slot)));
+        for (int position = 0; position < slots.size(); position++) {
+            origins.put(slots.get(position), Origin.ofArgument(position, entry.getParameterTypes()[position]));
+        }
         followCall(new CallSite(Type.getInternalName(entry.getDeclaringClass()), name, descriptor, false, origins),
                 new HashSet<>(), found);
     }
@@ -154,25 +158,27 @@ final class SelfInvocationFinder {
             return;
         }
         Consumer<CallSite> onward = next -> followCall(next, seen, found);
+        String signature = call.name() + call.descriptor();
         boolean ofBean = hierarchyNames.contains(call.owner());
         boolean nested = !ofBean && hierarchyNames.stream().anyMatch(outer -> call.owner().startsWith(outer + "$"));
         if (nested && call.name().equals("<init>")) {
             // For a method reference such as this::pay, Kotlin generates a class whose constructor receives the bean. A
             // superclass, which this scan does not read, stores the bean in the field "receiver". So whenever a nested
-            // class's constructor receives the bean, assume that this field holds it.
-            Map<Object, Integer> given = new HashMap<>(call.origins());
-            if (given.containsValue(BEAN)) {
-                given.put("receiver", BEAN);
+            // class's constructor receives the bean first, assume that this field holds it.
+            Map<Object, Origin> given = new HashMap<>(call.origins());
+            if (call.originOf(1).equals(BEAN)) {
+                given.put(new Field(call.owner(), "receiver"), BEAN);
             }
-            Map<Object, Integer> fields = scanner.scan(call.owner(), call.name() + call.descriptor(), given, onward);
-            scanner.signaturesOf(call.owner()).forEach(method -> scanner.scan(call.owner(), method, fields, onward));
-        } else if (call.origins().containsValue(BEAN)) {
-            Method method = ofBean && call.originOf(0) == BEAN ? resolveCalledMethod(call) : null;
+            Map<Object, Origin> fields = scanner.scan(call.owner(), signature, given, onward);
+            scanner.exposedSignaturesOf(call.owner()).forEach(each -> scanner.scan(call.owner(), each, fields, onward));
+        } else if (call.origins().containsValue(BEAN)
+                || nested && !scanner.exposedSignaturesOf(call.owner()).contains(signature)) {
+            Method method = ofBean && call.originOf(0).equals(BEAN) ? resolveCalledMethod(call) : null;
             if (method != null && call.virtual() && findLockedDeclaration(method).isPresent()) {
                 found.accept(findLockedDeclaration(method).orElseThrow(), call);
             } else if ((ofBean || nested)
                     && (method == null || !call.virtual() || !isEntryPoint(findImplementation(method)))) {
-                scanner.scan(call.owner(), call.name() + call.descriptor(), call.origins(), onward);
+                scanner.scan(call.owner(), signature, call.origins(), onward);
             }
         }
     }

@@ -1,11 +1,10 @@
 package io.redislock.spring.boot.internal.audit;
 
-import static io.redislock.spring.boot.internal.audit.TracedVariables.BEAN;
-import static io.redislock.spring.boot.internal.audit.TracedVariables.UNKNOWN;
+import static io.redislock.spring.boot.internal.audit.Origin.BEAN;
+import static io.redislock.spring.boot.internal.audit.Origin.UNKNOWN;
 
 import java.util.ArrayList;
 import java.util.Collections;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
@@ -20,13 +19,12 @@ import org.springframework.asm.SpringAsmInfo;
 import org.springframework.asm.Type;
 
 /**
- * Reads the bytecode of one method, and reports for each call the {@link TracedVariables origins} of its operands.
+ * Reads the bytecode of one method, and reports for each call the {@link Origin origins} of its operands.
  *
  * <p>{@code this.pay(id)} and {@code proxy.pay(id)} compile to the same instruction. Only the receiver, which lies
- * beneath the arguments on the operand stack, differs. This visitor therefore simulates the stack in a single pass. A
- * value that fills two slots has its origin in the upper one. The bean enters the method as a parameter, or through a
- * field, such as the one that links an inner class to its outer instance. Where branches meet, a slot keeps its origin
- * only if that is the same in every branch.
+ * beneath the arguments on the operand stack, differs. This visitor therefore simulates the stack. A value that fills
+ * two slots has its origin in the upper one. The bean enters the method as a parameter, or through a field, such as the
+ * one that links an inner class to its outer instance.
  */
 final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
 
@@ -35,20 +33,21 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
             {1, 0, 1, -1, -1, 0, 0, 1, 1, -1, 0, -1, 0, 0, 0, -3, -1, -1, -3, -3};
     /** Matches the calls whose result gives the same key as their first operand. Compilers insert most of them. */
     private static final Pattern RETURNS_ITS_OPERAND = Pattern.compile(
-            "java/lang/(Long\\.(longValue|valueOf\\(J\\))|Integer\\.(intValue|valueOf\\(I\\))).*"
+            "java/lang/((?!String)\\w+\\.valueOf\\(.\\)|Long\\.longValue|Integer\\.intValue).*"
                     + "|java/util/Objects\\.requireNonNull\\(.*"
                     + "|kotlin/coroutines/jvm/internal/(Boxing\\.box|SpillingKt\\.nullOut).*");
+    private static final Pattern UNBOXES = Pattern.compile("java/lang/\\w+\\.\\w+Value\\(\\).");
 
     /**
      * A call in bytecode. The creation of a lambda or method reference counts as a call to its implementation, with the
      * captured values as the first parameters.
      *
      * @param origins those of the operands, by the slots of the called method's local variables. For an instance
-     *     method, slot 0 is the receiver.
+     *     method, slot 0 is the receiver. The fields that the called class can see are included.
      */
-    record CallSite(String owner, String name, String descriptor, boolean virtual, Map<Object, Integer> origins) {
+    record CallSite(String owner, String name, String descriptor, boolean virtual, Map<Object, Origin> origins) {
 
-        int originOf(int slot) {
+        Origin originOf(int slot) {
             return origins.getOrDefault(slot, UNKNOWN);
         }
     }
@@ -56,9 +55,7 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
     private final TracedVariables variables;
     private final Predicate<String> isTypeOfBean;
     private final Consumer<CallSite> callConsumer;
-    private final Map<Label, List<Integer>> stackAtLabel = new HashMap<>();
-    private final List<Integer> stack = new ArrayList<>();
-    private boolean reachable = true;
+    private List<Origin> stack = new ArrayList<>();
 
     ThisTrackingMethodVisitor(TracedVariables variables, Predicate<String> isTypeOfBean,
             Consumer<CallSite> callConsumer) {
@@ -71,29 +68,34 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
     @Override
     public void visitMethodInsn(int opcode, String owner, String name, String descriptor, boolean onInterface) {
         boolean virtual = opcode == INVOKEVIRTUAL || opcode == INVOKEINTERFACE;
-        CallSite call = new CallSite(owner, name, descriptor, virtual, popOperands(descriptor, opcode != INVOKESTATIC));
-        push(RETURNS_ITS_OPERAND.matcher(owner + "." + name + descriptor).matches() ? call.originOf(0) : UNKNOWN,
-                Type.getReturnType(descriptor).getSize());
+        Map<Object, Origin> operands = popOperands(owner, descriptor, opcode != INVOKESTATIC);
+        CallSite call = new CallSite(owner, name, descriptor, virtual, operands);
+        String called = owner + "." + name + descriptor;
+        Type result = Type.getReturnType(descriptor);
+        push(RETURNS_ITS_OPERAND.matcher(called).matches() ? call.originOf(0)
+                : UNBOXES.matcher(called).matches() ? call.originOf(0).convertedTo(result) : UNKNOWN, result.getSize());
         callConsumer.accept(call);
     }
 
     @Override
     public void visitInvokeDynamicInsn(String name, String descriptor, Handle bootstrap, Object... arguments) {
-        Map<Object, Integer> captured = popOperands(descriptor, false);
-        push(UNKNOWN, Type.getReturnType(descriptor).getSize());
         if (bootstrap.getOwner().endsWith("/LambdaMetafactory") && arguments[1] instanceof Handle body) {
             boolean virtual = body.getTag() == H_INVOKEVIRTUAL || body.getTag() == H_INVOKEINTERFACE;
+            Map<Object, Origin> captured = popOperands(body.getOwner(), descriptor, false);
             callConsumer.accept(new CallSite(body.getOwner(), body.getName(), body.getDesc(), virtual, captured));
+        } else {
+            popOperands(bootstrap.getOwner(), descriptor, false);
         }
+        push(UNKNOWN, Type.getReturnType(descriptor).getSize());
     }
 
-    private Map<Object, Integer> popOperands(String descriptor, boolean hasReceiver) {
-        Map<Object, Integer> origins = new HashMap<>();
+    private Map<Object, Origin> popOperands(String owner, String descriptor, boolean hasReceiver) {
+        Map<Object, Origin> origins = variables.fieldsAround(owner);
         Type[] arguments = Type.getArgumentTypes(descriptor);
         int slot = (Type.getArgumentsAndReturnSizes(descriptor) >> 2) - (hasReceiver ? 0 : 1);
         for (int position = arguments.length - 1; position >= 0; position--) {
             slot -= arguments[position].getSize();
-            origins.put(slot, pop(arguments[position].getSize()));
+            origins.put(slot, pop(arguments[position].getSize()).passedAs(arguments[position]));
         }
         if (hasReceiver) {
             origins.put(0, pop(1));
@@ -124,12 +126,12 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
     public void visitFieldInsn(int opcode, String owner, String name, String descriptor) {
         Type type = Type.getType(descriptor);
         if (opcode == PUTFIELD) {
-            variables.storeField(name, pop(type.getSize()));
+            variables.storeField(variables.field(owner, name), pop(type.getSize()));
             pop(1);
         } else if (opcode == GETFIELD) {
             pop(1);
             boolean outer = name.startsWith("this$") && isTypeOfBean.test(type.getInternalName());
-            push(outer ? BEAN : variables.load(name), type.getSize());
+            push(outer ? BEAN : variables.load(variables.field(owner, name)), type.getSize());
         } else {
             resizeStackBy(opcode == GETSTATIC ? type.getSize() : -type.getSize());
         }
@@ -137,16 +139,19 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
 
     @Override
     public void visitInsn(int opcode) {
-        int size = stack.size();
         if (opcode >= DUP && opcode <= DUP2_X2) {
-            int copied = opcode < DUP2 ? 1 : 2;
-            stack.addAll(size - copied - (opcode - DUP) % 3, List.copyOf(stack.subList(size - copied, size)));
+            // Code that no known branch reaches may lack its operands.
+            int copied = Math.min(stack.size(), opcode < DUP2 ? 1 : 2);
+            int below = stack.size() - copied;
+            stack.addAll(Math.max(0, below - (opcode - DUP) % 3), List.copyOf(stack.subList(below, stack.size())));
         } else if (opcode == SWAP) {
-            Collections.swap(stack, size - 1, size - 2);
+            Collections.addAll(stack, pop(1), pop(1));
         } else if (opcode >= IRETURN && opcode <= RETURN || opcode == ATHROW) {
-            reachable = false;
+            variables.endBranch();
         } else if (opcode == I2L) {
             push(pop(1), 2);
+        } else if (opcode >= I2B && opcode <= I2S) {
+            push(pop(1).convertedTo(List.of(Type.BYTE_TYPE, Type.CHAR_TYPE, Type.SHORT_TYPE).get(opcode - I2B)), 1);
         } else {
             resizeStackBy(stackDelta(opcode));
             if (opcode >= IALOAD && opcode <= SALOAD || opcode >= IADD && opcode <= DCMPG || opcode == ARRAYLENGTH) {
@@ -201,8 +206,10 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
     @Override
     public void visitJumpInsn(int opcode, Label target) {
         resizeStackBy(opcode == GOTO ? 0 : opcode >= IF_ICMPEQ && opcode <= IF_ACMPNE ? -2 : -1);
-        mergeStackInto(target);
-        reachable = opcode != GOTO;
+        variables.jumpTo(target, stack);
+        if (opcode == GOTO) {
+            variables.endBranch();
+        }
     }
 
     @Override
@@ -213,39 +220,26 @@ final class ThisTrackingMethodVisitor extends MethodVisitor implements Opcodes {
     @Override
     public void visitLookupSwitchInsn(Label otherwise, int[] keys, Label[] cases) {
         pop(1);
-        List.of(cases).forEach(this::mergeStackInto);
+        List.of(cases).forEach(target -> variables.jumpTo(target, stack));
         visitJumpInsn(GOTO, otherwise);
     }
 
     @Override
     public void visitTryCatchBlock(Label start, Label end, Label handler, @Nullable String type) {
-        stackAtLabel.put(handler, new ArrayList<>(List.of(UNKNOWN)));
+        variables.declare(new TracedVariables.TryBlock(start, end, handler));
     }
 
     @Override
     public void visitLabel(Label label) {
-        if (reachable) {
-            mergeStackInto(label);
-        }
-        stack.clear();
-        stack.addAll(stackAtLabel.getOrDefault(label, List.of()));
-        reachable = stackAtLabel.containsKey(label);
-        variables.onJumpTarget();
+        stack = new ArrayList<>(variables.enter(label, stack));
     }
 
-    private void mergeStackInto(Label label) {
-        List<Integer> targetStack = stackAtLabel.computeIfAbsent(label, first -> new ArrayList<>(stack));
-        for (int slot = 0; slot < Math.min(targetStack.size(), stack.size()); slot++) {
-            targetStack.set(slot, targetStack.get(slot).equals(stack.get(slot)) ? stack.get(slot) : UNKNOWN);
-        }
-    }
-
-    private void push(int origin, int size) {
+    private void push(Origin origin, int size) {
         stack.addAll(Collections.nCopies(size, origin));
     }
 
-    private int pop(int size) {
-        int origin = stack.isEmpty() ? UNKNOWN : stack.get(stack.size() - 1);
+    private Origin pop(int size) {
+        Origin origin = stack.isEmpty() ? UNKNOWN : stack.get(stack.size() - 1);
         resizeStackBy(-size);
         return origin;
     }
