@@ -1,6 +1,7 @@
 package io.redislock;
 
 import io.redislock.internal.lease.Expiry;
+import io.redislock.internal.lease.NamedExpiry;
 import io.redislock.internal.protocol.SharingMode;
 import java.time.Duration;
 import java.util.Arrays;
@@ -34,6 +35,20 @@ public final class LockOptions {
 
     private static final int NO_PERMITS = 0;
     private static final LockOptions DEFAULTS = new LockOptions(new Values());
+
+    static {
+        NamedExpiry.install(new NamedExpiry.Access() {
+            @Override
+            public @Nullable NamedExpiry markOf(LockOptions options) {
+                return options.values.namedExpiry;
+            }
+
+            @Override
+            public LockOptions withoutMark(LockOptions options) {
+                return options.with(copy -> copy.namedExpiry = null);
+            }
+        });
+    }
 
     private final Values values;
     /** Made once, or each lock around work would keep a copy. */
@@ -76,14 +91,21 @@ public final class LockOptions {
     }
 
     /**
-     * How long the key lives on the server unless it is extended or released.
+     * How long the key lives on the server unless it is renewed, extended or released.
+     *
+     * <p>If a call of {@code acquire} names an expiry, even the default one, its handle is a fixed lease, unless
+     * {@link #autoRenew(Duration)} is set or a {@code usingWhen} owns the handle. An expiry that comes from the
+     * {@code defaults()} of the locks does not count as named. {@link #equals} ignores where the expiry came from.
      *
      * @param expiry at least 3 ms, because 2 ms and 1 % are kept back for clock drift; default 30 s.
      *     Fractions of a millisecond are cut off.
      * @return a changed copy
      */
     public LockOptions expiry(Duration expiry) {
-        return with(copy -> copy.expiry = Expiry.ofLease("expiry", expiry));
+        return with(copy -> {
+            copy.expiry = Expiry.ofLease("expiry", expiry);
+            copy.namedExpiry = new NamedExpiry(copy.namedExpiry);
+        });
     }
 
     /**
@@ -171,7 +193,7 @@ public final class LockOptions {
      * it was acquired; then it is lost as {@link LockLoss#MAX_HOLD_REACHED}.
      *
      * <p>A lock around work, as {@code withLock} or {@code RedisLock.usingWhen} has it, is renewed by default, for an
-     * hour at most. A lock that is acquired by itself is not: it lasts one expiry, unless it is extended by hand.
+     * hour at most. So is a lock that is acquired by itself, unless its call names an {@link #expiry(Duration)}.
      *
      * @param maxHold positive: a bound on work that never ends
      * @return a changed copy
@@ -181,7 +203,8 @@ public final class LockOptions {
     }
 
     /**
-     * Never renews the lease, not even around work, which is then cancelled when the expiry is over.
+     * Never renews the lease, not even around work, which is then cancelled when the expiry is over. Use it for a
+     * handle that is meant to expire, as for a cooldown.
      *
      * @return a changed copy
      */
@@ -412,8 +435,8 @@ public final class LockOptions {
     }
 
     /**
-     * {@return how long the lease is renewed, see {@link #autoRenew(Duration)}; empty when that of a lock that is
-     * acquired by itself is not}
+     * {@return how long the lease is renewed, see {@link #autoRenew(Duration)}; empty unless that or
+     * {@link #aroundWork()} has set a limit}
      */
     public Optional<Duration> maxHold() {
         return NO_RENEWAL.equals(values.maxHold) ? Optional.empty() : Optional.ofNullable(values.maxHold);
@@ -509,6 +532,7 @@ public final class LockOptions {
     private static final class Values implements Cloneable {
         String name = "lock";
         Duration expiry = Duration.ofSeconds(30);
+        @Nullable NamedExpiry namedExpiry;
         long maxRetries = Long.MAX_VALUE;
         Duration retryDelay = Duration.ofMillis(200);
         Duration maxRetryDelay = Duration.ofSeconds(2);

@@ -6,6 +6,7 @@ import io.redislock.LockOptions;
 import io.redislock.Outage;
 import io.redislock.internal.lease.Expiry;
 import io.redislock.internal.lease.LeaseClock;
+import io.redislock.internal.lease.NamedExpiry;
 import io.redislock.internal.protocol.LockKey;
 import io.redislock.internal.protocol.OwnerTokens;
 import io.redislock.internal.protocol.SharingMode;
@@ -84,7 +85,7 @@ final class DefaultReactiveRedisLocks implements ReactiveRedisLocks {
                 closing::mustRejectAcquisition, settings.drainTimeout());
         this.scheduler = settings.scheduler();
         this.keyPrefix = settings.keyPrefix();
-        this.defaults = settings.defaults();
+        this.defaults = NamedExpiry.asDefaults(settings.defaults());
         this.drainTimeout = settings.drainTimeout();
         requireSupported(defaults);
         this.lowLevel = new LowLevelOperations(store, time, closing, signals, leases, table, defaults);

@@ -3,6 +3,7 @@ package io.redislock.reactor;
 import io.redislock.LockInfo;
 import io.redislock.LockOptions;
 import io.redislock.Outage;
+import io.redislock.internal.lease.NamedExpiry;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
@@ -23,6 +24,10 @@ import reactor.core.publisher.Mono;
  * <p><b>Finishing on cancel.</b> The option {@link LockOptions#finishOnCancel()} lets work run to its end after a
  * cancellation. Set it in the caller's options, or override {@link #defaults()}. Adding it in {@code acquire} or
  * {@code acquireOrFail} is too late for methods such as {@code withLock}, which read the option before they acquire.
+ *
+ * <p><b>Expiry.</b> An expiry that you set in {@link #defaults()} leaves handles renewed. Your overrides of
+ * {@code acquire} and {@code acquireOrFail} must then call {@code super}. The {@link #delegate()} does not know your
+ * defaults, so it would take {@code acquire(key, defaults().noWait())} for a call that names an expiry.
  *
  * <p><b>Keys.</b> A subclass that changes keys must do so in {@link #take}, {@link #release}, {@link #extend},
  * {@link #query}, {@link #inspect} and {@link #revoke} too.
@@ -85,12 +90,12 @@ public abstract class ForwardingLocks implements ReactiveRedisLocks {
 
     @Override
     public Mono<RedisLock> acquire(String key, LockOptions options) {
-        return delegate.acquire(key, options);
+        return delegate.acquire(key, NamedExpiry.withoutThatOf(this::defaults, options));
     }
 
     @Override
     public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
-        return delegate.acquireOrFail(key, options);
+        return delegate.acquireOrFail(key, NamedExpiry.withoutThatOf(this::defaults, options));
     }
 
     @Override

@@ -154,8 +154,8 @@ public interface RedisLock {
     Duration remaining();
 
     /**
-     * Makes the lease last at least this long from now; never shortens it. A renewed lock ends all the same when it was
-     * held for as long as {@link io.redislock.LockOptions#autoRenew} allows.
+     * Makes the lease last at least this long from now; never shortens it, and does not end its renewal. The lock ends
+     * all the same when it was held for as long as {@link io.redislock.LockOptions#autoRenew} allows.
      *
      * <p>Emits true when the server did so. Emits false when the lock is no longer held: it was released, its deadline
      * has passed (also if only before the reply came), or the key is gone or another owner's. Fails with

@@ -7,7 +7,7 @@ import kotlin.time.toJavaDuration
 
 /**
  * Returns a copy with this [LockOptions.expiry], the time for which the key lives unless it is renewed or released.
- * Fractions of a millisecond are cut off.
+ * Fractions of a millisecond are cut off. A handle whose call names an expiry is a fixed lease.
  *
  * @throws IllegalArgumentException if [expiry] is under 3 ms, over 292 years or infinite
  */

@@ -258,7 +258,7 @@ public suspend fun ReactiveRedisLocks.acquireAndAwait(key: String): RedisLock? =
 
 /**
  * Acquires a lock and returns its handle, or `null` when it stayed busy. The variant of [ReactiveRedisLocks.acquire]
- * for coroutines.
+ * for coroutines. The lease is renewed until its release, for an hour at most, unless the call names an expiry.
  *
  * Cancelling ends the wait, and a lock that was acquired for the caller is released. The caller owns a returned lock. A
  * `withTimeout` or a `withContext` around this call alone can drop the result when it is cancelled at that moment. So

@@ -16,6 +16,9 @@ final class Call {
 
     enum Form { WITH_LOCK, WITH_LOCK_MANY, CALLABLE, ACQUIRE, USING_WHEN, WITH_LOCKS, LEADER, TAKE, FLIGHT }
 
+    /** How a call of the form {@code ACQUIRE} holds its handle. */
+    enum Handle { UNDER_REACTORS_USING_WHEN, BARE, BARE_WITH_NAMED_EXPIRY }
+
     final SimulatedInstance instance;
     final Form form;
     /** Sorted. */
@@ -116,11 +119,17 @@ final class Call {
         return holders.size() < limit() && holders.stream().noneMatch(this::excludes);
     }
 
+    /** It is not drawn, so that the seeds of rare races keep their other draws. */
+    Handle handle() {
+        return Handle.values()[number % Handle.values().length];
+    }
+
     /** Empty if the lease is not renewed. */
     Optional<Duration> maxHold() {
         return switch (form) {
             case LEADER -> Optional.of(Duration.ofNanos(NEVER));
-            case ACQUIRE, TAKE -> options.maxHold();
+            case TAKE -> options.maxHold();
+            case ACQUIRE -> (handle() == Handle.BARE_WITH_NAMED_EXPIRY ? options : options.aroundWork()).maxHold();
             default -> options.aroundWork().maxHold();
         };
     }

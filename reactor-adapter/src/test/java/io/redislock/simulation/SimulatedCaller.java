@@ -4,8 +4,10 @@ import static io.redislock.simulation.SimulationLoop.MILLI;
 import static io.redislock.simulation.SimulationLoop.NEVER;
 import static io.redislock.simulation.SimulationLoop.SECOND;
 
+import io.redislock.LockOptions;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.support.PlainDecorator;
 import io.redislock.simulation.Call.Form;
 import io.redislock.simulation.Scenario.Feature;
 import io.redislock.simulation.SimulationLoop.ThreadRole;
@@ -60,8 +62,7 @@ final class SimulatedCaller {
             case WITH_LOCKS -> locks.withLocks(call.keys, call.options, held -> runWork(call, held));
             case CALLABLE -> locks.withLockCallable(key, call.options,
                     lock -> recordWork(call, Map.of(key, lock), Mono.empty()).subscribe());
-            case ACQUIRE -> Mono.usingWhen(locks.acquireOrFail(key, call.options),
-                    lock -> Mono.firstWithSignal(work.apply(lock), lock.lost().then()), RedisLock::release);
+            case ACQUIRE -> useHandle(call, lock -> Mono.firstWithSignal(work.apply(lock), lock.lost().then()));
             case USING_WHEN -> RedisLock.usingWhen(locks.acquireOrFail(key, call.options)
                     .delayUntil(lock -> sleep(0)), work); // a cancel in this gap drops the lock
             case FLIGHT -> world.cache.get(call, this, random, work);
@@ -70,6 +71,21 @@ final class SimulatedCaller {
                 yield Mono.defer(() -> poll(call, pause)).repeat().next();
             }
             case LEADER -> throw new IllegalArgumentException("A term is begun by its candidate");
+        };
+    }
+
+    private Mono<Void> useHandle(Call call, Function<RedisLock, Mono<Void>> work) {
+        Function<RedisLock, Mono<Void>> bare = lock -> Mono.usingWhen(Mono.just(lock), work, RedisLock::release);
+        return switch (call.handle()) {
+            case UNDER_REACTORS_USING_WHEN ->
+                    Mono.usingWhen(instance.locks.acquireOrFail(call.key(), call.options), work, RedisLock::release);
+            case BARE_WITH_NAMED_EXPIRY -> instance.locks.acquireOrFail(call.key(), call.options).flatMap(bare);
+            case BARE -> new PlainDecorator(instance.locks) {
+                @Override
+                public LockOptions defaults() {
+                    return call.options;
+                }
+            }.acquireOrFail(call.key()).flatMap(bare);
         };
     }
 

@@ -15,6 +15,7 @@ import kotlin.time.Duration.Companion.nanoseconds
 import kotlin.time.Duration.Companion.seconds
 import kotlinx.coroutines.CoroutineStart
 import kotlinx.coroutines.async
+import kotlinx.coroutines.runBlocking
 import org.assertj.core.api.Assertions.assertThat
 import org.assertj.core.api.Assertions.assertThatIllegalArgumentException
 import org.junit.jupiter.api.Test
@@ -62,6 +63,23 @@ internal class KotlinDurationsTest {
                     .isEqualTo(outcome { option.inJava(inJava) })
             }
         }
+    }
+
+    @Test
+    fun handleIsRenewedUnlessItsCallNamesAnExpiry(): Unit = VirtualLocks().use { virtual ->
+        val locks = virtual.locksWith(defaults.expiry(10.seconds))
+        val handles = runBlocking {
+            listOf(
+                locks.acquireAndAwait("plain"),
+                locks.acquireAndAwait("patient", locks.defaults().waitAtMost(1.hours)),
+                locks.acquireAndAwait("named", locks.defaults().expiry(10.seconds)),
+                locks.acquireAndAwait("four arguments", JavaDuration.ofSeconds(10), 0, JavaDuration.ofSeconds(1)),
+            )
+        }
+
+        virtual.pass(JavaDuration.ofSeconds(35))
+
+        assertThat(handles.map { it?.isAcquired }).containsExactly(true, true, false, false)
     }
 
     private fun outcome(options: () -> LockOptions): Any = runCatching(options).getOrElse { it.toString() }

@@ -30,7 +30,7 @@ class TimeTest {
 
     @Test
     void leaseWithoutRenewalEndsInVirtualTime() {
-        StepVerifier.withVirtualTime(() -> locks.acquire("key").flatMap(RedisLock::lost))
+        StepVerifier.withVirtualTime(() -> locks.acquire("key", locks.defaults().noRenewal()).flatMap(RedisLock::lost))
                 .expectSubscription()
                 .expectNoEvent(Duration.ofSeconds(29))
                 .thenAwait(Duration.ofSeconds(1))

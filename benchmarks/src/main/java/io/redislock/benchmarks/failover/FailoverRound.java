@@ -48,6 +48,8 @@ public final class FailoverRound {
 
     private static final Duration PAUSE = Duration.ofMillis(10);
     private static final LockOptions ONCE = LockOptions.defaults().waitAtMost(Duration.ZERO);
+    /** Only the renewals of the measured leases are sent. */
+    private static final LockOptions FIXED = LockOptions.defaults().noRenewal();
 
     private final Deployment deployment;
     private final LeaseNews news = new LeaseNews();
@@ -75,7 +77,7 @@ public final class FailoverRound {
     private Outcome run(Duration expiry) {
         acquireLeases(expiry);
         String busy = "busy";
-        others.acquire(busy).block(Await.PATIENCE);
+        others.acquire(busy, FIXED).block(Await.PATIENCE);
         CompletableFuture<Void> acquiring = repeat(acquireNew());
         CompletableFuture<Void> competing = repeat(this::compete);
         CompletableFuture<Long> waiting = waitFor(busy);
@@ -121,7 +123,7 @@ public final class FailoverRound {
 
     private Supplier<Mono<?>> acquireNew() {
         AtomicInteger count = new AtomicInteger();
-        return () -> locks.acquire("new:" + count.incrementAndGet()).doOnNext(lock -> {
+        return () -> locks.acquire("new:" + count.incrementAndGet(), FIXED).doOnNext(lock -> {
             if (measured) {
                 lock.release().subscribe();
             } else {

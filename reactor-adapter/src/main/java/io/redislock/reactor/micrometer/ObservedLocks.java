@@ -48,12 +48,12 @@ public final class ObservedLocks extends ForwardingLocks {
 
     @Override
     public Mono<RedisLock> acquire(String key, LockOptions options) {
-        return observed(key, options, delegate().acquire(key, options));
+        return observed(key, options, super.acquire(key, options));
     }
 
     @Override
     public Mono<RedisLock> acquireOrFail(String key, LockOptions options) {
-        return observed(key, options, delegate().acquireOrFail(key, options));
+        return observed(key, options, super.acquireOrFail(key, options));
     }
 
     /** No operator here may drop the lock, or fail while it has it. */

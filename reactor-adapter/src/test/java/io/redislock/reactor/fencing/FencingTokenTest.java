@@ -154,6 +154,15 @@ class FencingTokenTest {
     }
 
     @Test
+    void lastTokenIsKeptForTwiceTheRenewalOfABareHandle() {
+        ReactiveRedisLocks brief = FIXTURE.locks(builder -> builder.fencingRetention(Duration.ofMinutes(1)));
+
+        brief.acquire(key, brief.defaults().fenced()).flatMap(RedisLock::release).block();
+
+        assertThat(keptFor()).isBetween(Duration.ofMinutes(119), Duration.ofHours(2));
+    }
+
+    @Test
     void lastTokenIsKeptTwiceAsLongAsTheLeaseMayLast() {
         Duration week = Duration.ofDays(7);
 

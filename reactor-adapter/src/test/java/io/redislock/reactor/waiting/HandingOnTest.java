@@ -20,6 +20,7 @@ import java.util.ArrayDeque;
 import java.util.Collections;
 import java.util.List;
 import java.util.Queue;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
@@ -128,6 +129,21 @@ class HandingOnTest {
         assertThat(locks.inUse().held()).isEmpty();
         locks.close().subscribe();
         virtual.close();
+    }
+
+    @Test
+    void bareHandleThatInheritsAFixedLeaseIsRenewed() {
+        second.subscription.dispose();
+        Call fixed = new Call(OPTIONS.noRenewal()).begin();
+        CompletableFuture<RedisLock> bare = locks.acquire(KEY).toFuture();
+        first.end();
+        int acquisitions = store.acquisitions();
+
+        fixed.end();
+        virtual.pass(MINUTE.multipliedBy(2));
+
+        assertThat(store.acquisitions()).isEqualTo(acquisitions);
+        assertThat(bare.getNow(null).release().block()).isTrue();
     }
 
     @Test

@@ -25,10 +25,12 @@ import reactor.core.publisher.Mono;
 import reactor.util.function.Tuple2;
 import reactor.util.retry.Retry;
 
-/** Reactor's own {@code usingWhen} around {@code acquire}, with no option set. */
+/** Reactor's own {@code usingWhen} around {@code acquire}, with no option for renewal. */
 class ReactorUsingWhenTest {
 
     private static final Duration STEP = Duration.ofSeconds(12);
+    /** Only {@code usingWhen} renews a handle with these options. */
+    private static final LockOptions NAMED = LockOptions.defaults().expiry(Duration.ofSeconds(30));
 
     private final VirtualLocks virtual = new VirtualLocks();
     private final ReactiveRedisLocks locks = virtual.configured(builder -> { });
@@ -37,13 +39,14 @@ class ReactorUsingWhenTest {
 
     enum Resource {
         PLAIN(locks -> locks.acquire("key")),
-        RETRIED(locks -> locks.acquireOrFail("key").retryWhen(Retry.backoff(3, STEP))),
-        TIMED(locks -> Mono.defer(() -> locks.acquire("key")).timeout(STEP)),
-        DECORATED(locks -> new ObservedLocks(locks, observations()).acquire("key")),
-        LOADED(locks -> locks.acquire("key").delayElement(Duration.ZERO)),
+        NAMED_EXPIRY(locks -> locks.acquire("key", NAMED)),
+        RETRIED(locks -> locks.acquireOrFail("key", NAMED).retryWhen(Retry.backoff(3, STEP))),
+        TIMED(locks -> Mono.defer(() -> locks.acquire("key", NAMED)).timeout(STEP)),
+        DECORATED(locks -> new ObservedLocks(locks, observations()).acquire("key", NAMED)),
+        LOADED(locks -> locks.acquire("key", NAMED).delayElement(Duration.ZERO)),
         DEBUGGED(locks -> {
             Hooks.onOperatorDebug();
-            return locks.acquire("key").switchIfEmpty(Mono.error(IllegalStateException::new));
+            return locks.acquire("key", NAMED).switchIfEmpty(Mono.error(IllegalStateException::new));
         });
 
         private final Function<ReactiveRedisLocks, Mono<RedisLock>> acquisition;
@@ -104,9 +107,10 @@ class ReactorUsingWhenTest {
     }
 
     @Test
-    void handlesBeforeAndInsideUsingWhenAreNotRenewed() {
-        locks.acquire("before").flatMap(before -> Mono.usingWhen(locks.acquire("key"),
-                lock -> locks.acquire("inside").flatMap(inside -> Mono.never().thenReturn(List.of(before, inside))),
+    void fixedLeasesBeforeAndInsideUsingWhenAreNotRenewed() {
+        locks.acquire("before", NAMED).flatMap(before -> Mono.usingWhen(locks.acquire("key", NAMED),
+                lock -> locks.acquire("inside", NAMED)
+                        .flatMap(inside -> Mono.never().thenReturn(List.of(before, inside))),
                 RedisLock::release)).subscribe();
 
         virtual.pass(STEP.multipliedBy(3));
@@ -118,10 +122,11 @@ class ReactorUsingWhenTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void handleThatTheResourceDropsExpires(boolean secondKeyIsBusy) {
+    void fixedLeaseThatTheResourceDropsExpires(boolean secondKeyIsBusy) {
         locks.take("busy", "rival", Duration.ofHours(1)).subscribe();
         Mono<RedisLock> second = secondKeyIsBusy ? locks.acquire("busy") : Mono.empty();
-        Mono<Tuple2<RedisLock, RedisLock>> both = locks.acquire("key").doOnNext(dropped::add).zipWhen(first -> second);
+        Mono<Tuple2<RedisLock, RedisLock>> both = locks.acquire("key", NAMED).doOnNext(dropped::add)
+                .zipWhen(first -> second);
 
         Mono.usingWhen(both, pair -> Mono.never(), pair -> pair.getT1().release()).subscribe();
         virtual.pass(Duration.ofSeconds(31));
@@ -146,8 +151,9 @@ class ReactorUsingWhenTest {
 
     @Test
     void handleThatArrivesLateIsRenewedFromThen() {
-        CompletableFuture<List<Boolean>> held = Flux.usingWhen(locks.acquire("key").delayElement(STEP.multipliedBy(2)),
-                this::steps, RedisLock::release).collectList().toFuture();
+        CompletableFuture<List<Boolean>> held = Flux.usingWhen(
+                locks.acquire("key", NAMED).delayElement(STEP.multipliedBy(2)), this::steps, RedisLock::release)
+                .collectList().toFuture();
 
         virtual.pass(STEP.multipliedBy(5));
 

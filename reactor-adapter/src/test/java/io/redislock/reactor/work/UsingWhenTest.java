@@ -122,7 +122,7 @@ class UsingWhenTest {
 
     @Test
     void anEarlierHandleIsWatchedButNotRenewed() {
-        RedisLock earlier = locks.acquire("a").block();
+        RedisLock earlier = locks.acquire("a", locks.defaults().expiry(Duration.ofSeconds(30))).block();
         CompletableFuture<Void> call = RedisLock.usingWhen(Mono.just(earlier), lock -> endless.mono()).toFuture();
 
         on.pass(MINUTE);

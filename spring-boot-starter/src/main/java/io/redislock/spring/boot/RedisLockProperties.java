@@ -1,5 +1,6 @@
 package io.redislock.spring.boot;
 
+import io.redislock.internal.lease.NamedExpiry;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
@@ -42,8 +43,8 @@ import reactor.core.scheduler.Schedulers;
  * @param jitter Share of a delay, from 0 to 1, by which it is moved at random.
  * @param waitAtMost Bound on the whole wait for a busy lock. None where max-retries is set, unless set too.
  * @param commandTimeout How long Redis may take to answer one command. Never more than the expiry.
- * @param autoRenew Maximum hold, after which work is cancelled; not the renewal interval. Unless set, one hour for
- * withLock and annotated methods, and no renewal for acquire.
+ * @param autoRenew Maximum hold, after which work is cancelled; not the renewal interval. Unless set, one hour, and
+ * no renewal for an acquire that names an expiry.
  * @param finishOnCancel Whether work that has begun runs to its end under the lock when its caller cancels.
  * @param finishMethodsOnCancel Whether annotated methods with at most one result run to their end under the lock when
  * their caller cancels. Streams and calls on the locks bean are not affected.
@@ -144,7 +145,7 @@ record RedisLockProperties(
         options = with(options, "max-retries", maxRetries, (so, retries) -> so.retry(retries, so.retryDelay()));
         options = with(options, "retry-delay", retryDelay, (so, delay) -> so.retry(so.maxRetries(), delay));
         options = finishOnCancel ? options.finishOnCancel() : options;
-        return fenced ? options.fenced() : options;
+        return NamedExpiry.asDefaults(fenced ? options.fenced() : options);
     }
 
     private static <S, T> S with(S soFar, String property, @Nullable T value, BiFunction<S, T, S> setter) {

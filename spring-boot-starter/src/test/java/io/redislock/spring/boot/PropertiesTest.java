@@ -1,5 +1,6 @@
 package io.redislock.spring.boot;
 
+import io.redislock.LockLoss;
 import java.time.Duration;
 import java.util.Map;
 import java.util.UUID;
@@ -10,6 +11,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.testsupport.Await;
 import io.redislock.testsupport.RedisServer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -82,6 +84,21 @@ class PropertiesTest {
                         .withLock("order:" + UUID.randomUUID(),
                                 lock -> Mono.fromCallable(() -> Thread.currentThread().getName()))
                         .block(Await.PATIENCE)).startsWith("boundedElastic"));
+    }
+
+    @Test
+    @Tag("slow")
+    void expiryLeavesAHandleRenewed() {
+        Contexts.on(RedisServer.shared()).withPropertyValues("redislock.expiry=3s").run(context -> {
+            ReactiveRedisLocks locks = context.getBean(ReactiveRedisLocks.class);
+            RedisLock renewed = locks.acquire("order:" + UUID.randomUUID(), locks.defaults().noWait())
+                    .block(Await.PATIENCE);
+            RedisLock fixed = locks.acquire("order:" + UUID.randomUUID(),
+                    locks.defaults().expiry(Duration.ofSeconds(3))).block(Await.PATIENCE);
+
+            assertThat(fixed.lost().block(Await.PATIENCE)).isEqualTo(LockLoss.EXPIRED);
+            assertThat(renewed.release().block(Await.PATIENCE)).isTrue();
+        });
     }
 
     @Test

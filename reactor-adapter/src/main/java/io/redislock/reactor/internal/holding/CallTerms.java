@@ -30,7 +30,8 @@ public final class CallTerms implements HoldLimit {
         this.held = held;
         this.options = options;
         this.usingWhen = ReactorUsingWhen.of(acquisition);
-        this.limit = options.maxHold().orElse(options.expiry());
+        this.limit = Durations.max(options.maxHold().orElse(options.expiry()),
+                BareRenewal.lengthFor(options, acquisition));
     }
 
     /** Takes the limits over from the lease. Returns {@code null} if its first call has never used it. */
@@ -40,7 +41,8 @@ public final class CallTerms implements HoldLimit {
             return null;
         }
         CallTerms terms = new CallTerms(held, held.options(), held.context());
-        terms.limit = heldFor.plus(held.time().timeLeftOfFirstCall());
+        terms.limit = Durations.max(heldFor.plus(held.time().timeLeftOfFirstCall()),
+                BareRenewal.lengthFor(held.options(), held.context()));
         terms.start(heldFor);
         return terms;
     }

@@ -90,7 +90,7 @@ final class Extensions {
         if (!options.isFenced()) {
             return null;
         }
-        Duration longest = options.maxHold()
+        Duration longest = (BareRenewal.appliesTo(options, acquisition) ? options.aroundWork() : options).maxHold()
                 .filter(maxHold -> maxHold.compareTo(expiry) > 0 && !CallContext.of(acquisition).isForLeaderTerm())
                 .orElse(expiry);
         return new Fencing(token, Durations.max(longest.multipliedBy(2), retention));

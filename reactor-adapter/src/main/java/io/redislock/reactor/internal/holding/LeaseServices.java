@@ -45,6 +45,7 @@ public final class LeaseServices {
     final ReleaseSender releaseSender;
     final HolderNoteWriter holderNotes;
     final AggregatedWarning unconfirmedReleaseWarning;
+    final AggregatedWarning droppedHandleWarning;
     private final FailoverReleaseReplay replay;
     private final CacheEvictionLoadLockDeleter evictor;
 
@@ -71,6 +72,10 @@ public final class LeaseServices {
         this.unconfirmedReleaseWarning = new AggregatedWarning(clock,
                 "The release of the lock {} was not confirmed in time",
                 "The releases of {} more locks were not confirmed in time, the last being {}");
+        this.droppedHandleWarning = new AggregatedWarning(clock,
+                "The handle of the lock {} was garbage collected without a release, so its lease is no longer renewed. "
+                        + "Use withLock, or set noRenewal() if the lock is meant to expire",
+                "The handles of {} more locks were garbage collected without a release, the last being {}");
     }
 
     public List<OwnerToken> newOwnerTokens(int count) {
@@ -129,5 +134,6 @@ public final class LeaseServices {
         replay.close();
         releaseSender.flushUnreleasedLockWarnings();
         unconfirmedReleaseWarning.logSummaryAndStopTimer();
+        droppedHandleWarning.logSummaryAndStopTimer();
     }
 }

@@ -91,6 +91,15 @@ public final class ReentrantHolders extends ShutdownPhaseTracker.PendingOperatio
         return hasOpenHolderMatching(Holder::hasUnstoppableWork);
     }
 
+    /**
+     * Whether a bare handle that has not asked for renewal is open. Its code need not keep it reachable while it works.
+     * A handle that has joined the lease is taken to be one.
+     */
+    boolean mayWorkOutliveHandle(boolean firstIsRenewedAsBare) {
+        return hasOpenHolderMatching(holder -> (holder.isBare() || holder.mayBeDropped())
+                && (holder != firstHolder || firstIsRenewedAsBare));
+    }
+
     /** See {@code AwaitedUsingWhens}. */
     public void recordUsingWhensForDrain() {
         openHolders().forEach(Holder::recordUsingWhenForDrain);

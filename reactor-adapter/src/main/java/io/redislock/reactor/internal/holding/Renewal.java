@@ -9,7 +9,6 @@ import io.redislock.reactor.internal.time.Durations;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import java.lang.ref.WeakReference;
 import java.time.Duration;
-import org.jspecify.annotations.Nullable;
 
 import static io.redislock.reactor.internal.thread.AsyncLogger.LOCK_LOG;
 
@@ -31,20 +30,20 @@ final class Renewal extends Deadline {
 
     private final HeldLease held;
     private final WeakReference<Object> handle;
-    private volatile @Nullable ReactorUsingWhen usingWhen;
+    private volatile boolean implied;
     private volatile Duration expiry;
     private volatile boolean stopped;
 
-    /** @param usingWhen present if the lease is renewed only for its sake */
-    Renewal(HeldLease held, Object handle, @Nullable ReactorUsingWhen usingWhen) {
+    /** @param implied whether the lease is renewed only as a {@link BareRenewal}, or for Reactor's {@code usingWhen} */
+    Renewal(HeldLease held, Object handle, boolean implied) {
         this.held = held;
         this.handle = new WeakReference<>(handle);
-        this.usingWhen = usingWhen;
+        this.implied = implied;
         this.expiry = held.options().expiry();
     }
 
     void renewForOwner(Duration wanted) {
-        usingWhen = null;
+        implied = false;
         expiry = Durations.max(expiry, wanted);
     }
 
@@ -106,13 +105,10 @@ final class Renewal extends Deadline {
             return;
         }
         if (handle.get() == null) {
-            LOCK_LOG.warn("The lock {} was dropped without a release after {} ms and is released now: "
-                    + "use withLock or usingWhen", WireText.shown(held.key()), held.heldDuration().toMillis());
-            held.releaseNow(held.context());
+            onHandleDropped();
             return;
         }
-        ReactorUsingWhen owner = usingWhen;
-        if (owner != null && !owner.mustRenew(held.options(), held.heldDuration())) {
+        if (implied && !isStillImplied()) {
             plan(schedule().untilRetry());
             return;
         }
@@ -123,5 +119,22 @@ final class Renewal extends Deadline {
                         planNext();
                     }
                 }, failure -> plan(schedule().untilRetry()));
+    }
+
+    private boolean isStillImplied() {
+        ReactorUsingWhen owner = ReactorUsingWhen.of(held.context());
+        Duration heldFor = held.heldDuration();
+        return owner != null && owner.mustRenew(held.options(), heldFor)
+                || heldFor.compareTo(BareRenewal.lengthFor(held.options(), held.context())) < 0;
+    }
+
+    private void onHandleDropped() {
+        if (held.holders().mayWorkOutliveHandle(held.isRenewedAsBare())) {
+            held.leases().droppedHandleWarning.warnOrCountForSummary(held.key());
+        } else {
+            LOCK_LOG.warn("The lock {} was dropped without a release after {} ms and is released now: "
+                    + "use withLock or usingWhen", WireText.shown(held.key()), held.heldDuration().toMillis());
+            held.releaseNow(held.context());
+        }
     }
 }

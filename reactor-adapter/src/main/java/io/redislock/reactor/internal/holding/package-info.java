@@ -26,7 +26,7 @@
  * the expiry. {@link LeaseExpiryAndMaxHoldTimer} ends the lease at its deadline or its maximum hold time. It runs on a
  * separate timer thread, so that a backlog of other timers cannot delay a loss, and it first fires after one second to
  * have a {@link HolderNoteWriter holder note} written. After a loss, {@link LossNotifier} notifies the subscribers on
- * the loss threads, which cancels the work.
+ * the loss threads, which cancels the work. {@link BareRenewal} says which bare handles are renewed.
  *
  * <h2>Release and handoff</h2>
  *

@@ -15,8 +15,8 @@ import reactor.util.context.ContextView;
 
 /**
  * The subscription to Reactor's own {@code usingWhen} whose resource an acquisition is. Once it has the handle, that
- * protects work and will be released, so it is renewed and awaited. Until then it is bare, because an operator in
- * between may drop it.
+ * protects work and will be released, so it is awaited, and renewed even if its call names an expiry. Until then it is
+ * bare, because an operator in between may drop it.
  *
  * <p>A loss does not stop that work, so the implied maximum hold does not apply to it. It limits only the clean-up, and
  * work in a WebFlux request or the stream of an MVC handler, whose client may have stalled or left.

@@ -11,13 +11,18 @@ import io.redislock.reactor.BlockingLocks;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.spring.boot.Contexts;
+import io.redislock.testsupport.Await;
+import java.lang.ref.WeakReference;
 import java.time.Duration;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 import org.springframework.jdbc.datasource.DataSourceTransactionManager;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
@@ -139,6 +144,63 @@ class KeptLeaseLimitTest {
         run(() -> assertLost(transaction(kind, lock("a", FIVE_HOURS), locks
                 .acquireOrFail("a", locks.defaults().autoRenew(MINUTE))
                 .flatMap(handle -> pass(MINUTE.multipliedBy(2)).then(expectHeld(false)).then(handle.release())))));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"JDBC, false", "JDBC, true", "R2DBC, false", "R2DBC, true"})
+    void bareHandleIsRenewedUnlessItsCallNamesAnExpiry(Kind kind, boolean joinsKeptLease) {
+        run(() -> {
+            LockOptions named = locks.defaults().expiry(MINUTE);
+            Mono<?> earlier = joinsKeptLease ? lock("a", named) : Mono.empty();
+
+            transaction(kind, earlier, hold(locks.defaults(), Duration.ofMinutes(59)), expectHeld(true)).block();
+
+            assertThatThrownBy(transaction(kind, earlier, hold(named, MINUTE.multipliedBy(2)))::block)
+                    .isInstanceOf(LockLostException.class).hasMessageContaining("EXPIRED");
+        });
+    }
+
+    @ParameterizedTest
+    @EnumSource
+    void bareReaderStaysRenewedAfterAnotherHasJoined(Kind kind) {
+        run(() -> transaction(kind, locks.acquireOrFail("a", locks.defaults().readLock()).flatMap(first ->
+                pass(MINUTE).then(lock("a", locks.defaults().readLock())).then(pass(MINUTE.multipliedBy(5)))
+                        .then(first.release()).doOnNext(held -> assertThat(held).isTrue()))).block());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"JDBC, false", "JDBC, true", "R2DBC, false", "R2DBC, true"})
+    void bareHandleThatOutlivesItsTransactionGetsItsHour(Kind kind, boolean joinsKeptLease) {
+        run(() -> {
+            AtomicReference<RedisLock> handle = new AtomicReference<>();
+            transaction(kind, joinsKeptLease ? lock("a", locks.defaults()) : Mono.empty(),
+                    locks.acquireOrFail("a").doOnNext(handle::set)).block();
+
+            pass(Duration.ofMinutes(59)).then(expectHeld(true)).then(pass(MINUTE.multipliedBy(2)))
+                    .then(expectHeld(false)).block();
+            assertThat(handle.get().loss()).isPresent();
+        });
+    }
+
+    @Test
+    @Tag("slow")
+    void keyOfABareHandleThatIsCollectedAfterItsTransactionIsLeftToExpire() {
+        run(() -> {
+            AtomicReference<WeakReference<RedisLock>> handle = new AtomicReference<>();
+            transaction(Kind.JDBC, lock("a", locks.defaults()),
+                    locks.acquireOrFail("a").doOnNext(lock -> handle.set(new WeakReference<>(lock)))).block();
+            Await.until("the handle is collected", () -> {
+                System.gc();
+                return handle.get().refersTo(null);
+            });
+
+            pass(Duration.ofSeconds(29)).then(expectHeld(true)).then(pass(Duration.ofSeconds(2)))
+                    .then(expectHeld(false)).block();
+        });
+    }
+
+    private Mono<?> hold(LockOptions options, Duration duration) {
+        return locks.acquireOrFail("a", options).flatMap(handle -> pass(duration).then(handle.release()));
     }
 
     private void assertCommitsAfterTwoHoursButNotSix(Function<Mono<?>, Mono<?>> transaction) {
