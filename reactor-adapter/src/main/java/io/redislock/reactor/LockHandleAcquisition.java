@@ -54,7 +54,7 @@ record LockHandleAcquisition(LeaseServices leaseServices, EngineClockAndStatus e
         CallContext call = CallContext.of(context);
         boolean inWork = call.isInsideRunningWork();
         boolean nested = inWork || AcquisitionInOwners.transactions().keepsLease(context, subscriber)
-                || shutdown.usingWhens().haveMade(context, subscriber);
+                || shutdown.usingWhens().tryAdmit(context, subscriber);
         UpcomingWork acquiringScope = call.acquiringScope();
         if (acquiringScope != null) {
             acquiringScope.setClockAndShutdownCheck(engine, nested);

@@ -27,6 +27,8 @@ record LocksCloser(ShutdownPhaseTracker shutdown, LockTable table, LocalHolds ho
         Drain drain = Drain.of(settings.drainTimeout(), settings.drainTimeoutChosen(), closer);
         shutdown.usingWhens().startRecording();
         holds.heldLeases().forEach(held -> held.holders().recordUsingWhensForDrain());
+        // This ends no wait yet. Every waiter must have found its usingWhen before the first rejection frees a key.
+        table.dismiss();
         Disposable streams = drain.forStreams().equals(drain.timeout()) ? Disposables.disposed()
                 : time.delayThenLeaveTimerThread(drain.forStreams())
                         .concatWith(time.delayThenLeaveTimerThread(Drain.CHECK_INTERVAL).repeat())

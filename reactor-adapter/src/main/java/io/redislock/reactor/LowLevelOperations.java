@@ -67,7 +67,7 @@ record LowLevelOperations(LockStore store, TimeSource clock, ShutdownPhaseTracke
         @Override
         public Mono<Boolean> run() {
             return SubscriberChain.defer(subscriber -> closing.usingWhens()
-                    .haveMade(subscriber.currentContext(), subscriber)
+                    .tryAdmit(subscriber.currentContext(), subscriber)
                     ? take().contextWrite(CallContext::asAwaitedByRunningWork) : take());
         }
 

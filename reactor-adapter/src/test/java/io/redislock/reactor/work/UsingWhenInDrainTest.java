@@ -4,15 +4,19 @@ import io.redislock.LockUnavailableException;
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.RedisLock;
 import io.redislock.reactor.support.VirtualLocks;
+import java.lang.management.ManagementFactory;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
+import reactor.core.Scannable;
+import reactor.core.publisher.BaseSubscriber;
 import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
@@ -60,6 +64,34 @@ class UsingWhenInDrainTest {
         virtual.locks.take("to", "rival", Duration.ofSeconds(3)).subscribe();
 
         assertThat(close(underFirstLock(second.call.apply(locks)))).isCompletedWithValue("credited");
+    }
+
+    @Test
+    void subscribersOfAWaitingCallAreNotAskedUnderAMonitorOfItsKey() {
+        List<String> monitors = new ArrayList<>();
+        class Asked extends BaseSubscriber<String> implements Scannable {
+            @Override
+            public Object scanUnsafe(@SuppressWarnings("rawtypes") Attr key) {
+                Stream.of(ManagementFactory.getThreadMXBean().dumpAllThreads(true, false))
+                        .filter(thread -> thread.getThreadName().equals(Thread.currentThread().getName()))
+                        .flatMap(thread -> Stream.of(thread.getLockedMonitors()))
+                        .forEach(monitor -> monitors.add(monitor.getClassName()));
+                monitors.add("asked");
+                return null;
+            }
+
+            @Override
+            protected void hookOnError(Throwable refusal) {
+                monitors.add("refused");
+            }
+        }
+        virtual.locks.take("to", "rival", Duration.ofSeconds(3)).subscribe();
+        SecondCall.WITH_LOCK.call.apply(locks).subscribe(new Asked());
+        monitors.clear();
+
+        close(underFirstLock(DEBIT));
+
+        assertThat(monitors).contains("asked", "refused").noneMatch(monitor -> monitor.startsWith("io.redislock"));
     }
 
     @Test

@@ -5,7 +5,9 @@ import io.redislock.reactor.internal.work.CallerLookup;
 import io.redislock.reactor.internal.work.ReactorUsingWhen;
 import io.redislock.reactor.internal.work.SubscriberChain;
 import io.redislock.reactor.internal.work.WorkKind;
+import java.util.ArrayList;
 import java.util.IdentityHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.function.BooleanSupplier;
 import reactor.util.context.ContextView;
@@ -48,14 +50,40 @@ public final class AwaitedUsingWhens {
         }
     }
 
-    /** Whether the work or the clean-up of one of them has made this call. */
-    public boolean haveMade(ContextView call, Object subscriber) {
-        boolean made = recording && isAwaited(
-                SubscriberChain.DOWNSTREAM.walkUntil(CallerLookup.findFirst(call, subscriber), this::isAwaited));
-        if (made) {
+    /** Returns the recorded subscribers that a call leads to. It runs the application's code, so hold no monitor. */
+    public List<Object> findAround(ContextView call, Object subscriber) {
+        if (!recording || isEmpty()) {
+            return List.of();
+        }
+        List<Object> chain = new ArrayList<>();
+        Object last = SubscriberChain.DOWNSTREAM.walkUntil(CallerLookup.findFirst(call, subscriber), link -> {
+            chain.add(link);
+            return false;
+        });
+        chain.add(last);
+        return recordedAmong(chain);
+    }
+
+    /** Admits a call if the drain still waits for a {@code usingWhen} around it. That can prolong the drain. */
+    public boolean tryAdmit(List<Object> around) {
+        boolean admitted = !around.isEmpty() && around.stream().anyMatch(this::isAwaited);
+        if (admitted) {
             admittedAny = true;
         }
-        return made;
+        return admitted;
+    }
+
+    /** Combines {@link #findAround} and {@link #tryAdmit(List)}. */
+    public boolean tryAdmit(ContextView call, Object subscriber) {
+        return tryAdmit(findAround(call, subscriber));
+    }
+
+    private synchronized boolean isEmpty() {
+        return awaitedBySubscriber.isEmpty();
+    }
+
+    private synchronized List<Object> recordedAmong(List<Object> chain) {
+        return chain.stream().filter(awaitedBySubscriber::containsKey).toList();
     }
 
     private synchronized boolean isAwaited(Object subscriber) {

@@ -50,7 +50,7 @@ public final class SingleFlightRegistry {
             var enclosing = CallContext.of(context).enclosingRunningScope();
             boolean inWork = CallContext.of(context).isInsideRunningWork()
                     || AcquisitionInOwners.transactions().keepsLease(context, null);
-            BooleanSupplier nested = () -> inWork || shutdown.usingWhens().haveMade(context, subscriber);
+            BooleanSupplier nested = () -> inWork || shutdown.usingWhens().tryAdmit(context, subscriber);
             return loader.lookUpOrElse(Mono.defer(() -> isKeyHeldByEnclosingWork(enclosing, key)
                     ? loader.selfDeadlockError()
                     : awaitFlight(loader, lockRunner, key, nested)

@@ -49,6 +49,7 @@ abstract class AcquireCall {
     private final boolean emptyWhenBusy;
     private @Nullable CoreSubscriber<? super HeldLease> subscriber;
     private boolean nested;
+    private volatile @Nullable List<Object> usingWhens;
     private boolean leaderCandidate;
     private AdmissionControl.@Nullable PendingCallCategory admissionSlot;
     private @Nullable Runnable waitingCallback;
@@ -116,6 +117,7 @@ abstract class AcquireCall {
             boolean despiteOutage) {
         subscriber = actual;
         nested = call.isInsideRunningWork();
+        findUsingWhensIfDue();
         leaderCandidate = call.isForLeaderTerm();
         AdmissionControl admission = environment.admission();
         try {
@@ -164,11 +166,28 @@ abstract class AcquireCall {
         return leaderCandidate;
     }
 
-    /** The drain still accepts a call from running work. */
+    /** The drain still accepts a call from running work. It rejects none before {@link #findUsingWhens}. */
     boolean isRejectedByClosing() {
         ShutdownPhaseTracker shutdown = environment.shutdown();
+        List<Object> around = usingWhens;
         return shutdown.mustRejectAcquisition(nested)
-                && (shutdown.isClosed() || !shutdown.usingWhens().haveMade(subscriberContext(), subscriber()));
+                && (shutdown.isClosed() || around != null && !shutdown.usingWhens().tryAdmit(around));
+    }
+
+    /** Walks the application's subscribers, so it must be called outside the monitor of the key. */
+    void findUsingWhens() {
+        if (!nested) {
+            usingWhens = environment.shutdown().usingWhens().findAround(subscriberContext(), subscriber());
+        }
+    }
+
+    /** Returns false if the locks are open, or the search is not needed. */
+    boolean findUsingWhensIfDue() {
+        boolean due = usingWhens == null && !nested && environment.shutdown().mustRejectAcquisition(false);
+        if (due) {
+            findUsingWhens();
+        }
+        return due;
     }
 
     boolean isCancelled() {

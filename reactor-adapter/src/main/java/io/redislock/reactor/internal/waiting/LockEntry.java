@@ -63,7 +63,8 @@ final class LockEntry extends ShutdownPhaseTracker.PendingOperation {
 
     /** Returns false when the entry has ended: a new one must be used. */
     boolean join(Waiter waiter) {
-        return on(now -> {
+        waiter.findUsingWhensIfDue();
+        boolean joined = on(now -> {
             if (waiter.isCancelled()) {
                 steps.then(waiter::reportAbandoned);
             } else if (waiter.isRejectedByClosing()) {
@@ -75,6 +76,10 @@ final class LockEntry extends ShutdownPhaseTracker.PendingOperation {
                 waiting.addWaiter(waiter, now);
             }
         });
+        if (joined && waiter.findUsingWhensIfDue()) {
+            dismissWaiters(); // The drain has begun meanwhile, and may have passed this entry.
+        }
+        return joined;
     }
 
     /** The waiter leaves. An attempt in flight goes on. */
@@ -88,11 +93,20 @@ final class LockEntry extends ShutdownPhaseTracker.PendingOperation {
 
     /** The locks are closing. An attempt in flight is awaited, and what it acquires is released. */
     void dismiss() {
-        onWaiting((callers, now) -> callers.waiters.all().stream().filter(Waiter::isRejectedByClosing)
-                .forEach(callers::failWaiterAsClosed));
+        allWaiters().forEach(Waiter::findUsingWhens);
+        dismissWaiters();
         if (environment.shutdown().isClosed()) {
             on(now -> holders.allLeases().forEach(holder -> steps.then(holder::close)));
         }
+    }
+
+    private void dismissWaiters() {
+        onWaiting((callers, now) -> callers.waiters.all().stream().filter(Waiter::isRejectedByClosing)
+                .forEach(callers::failWaiterAsClosed));
+    }
+
+    private synchronized List<Waiter> allWaiters() {
+        return waiting == null ? List.of() : waiting.waiters.all();
     }
 
     // ---- holders --------------------------------------------------------------------------------------------------
