@@ -60,19 +60,20 @@ record LocksCloser(ShutdownPhaseTracker shutdown, LockTable table, LocalHolds ho
         awaited.stream().max(Comparator.comparing(HeldLease::heldDuration)).ifPresent(oldest ->
                 LOG.info("Closing waits up to {} ms for the work under the lock {}{}{}", drain.timeout().toMillis(),
                         WireText.shown(oldest.key()), andOthers(awaited),
-                        drain.forStreams().equals(drain.timeout()) ? "" : ". A stream gets only "
-                                + drain.forStreams().toMillis() + " ms, unless you set the drain timeout"));
+                        drain.forStreams().equals(drain.timeout()) ? "" : ". If that work is a stream, closing "
+                                + "waits only " + drain.forStreams().toMillis() + " ms for it. Set the drain timeout "
+                                + "to wait as long for streams as for other work"));
     }
 
     /**
-     * Call this just before closing cancels the remaining work. Users expect work with {@code finishOnCancel} to
-     * finish, but closing cancels that too.
+     * Call this just before closing cancels the remaining work. Users expect some work to finish, such as that with
+     * {@code finishOnCancel}, but closing cancels that too.
      */
     private void warnOfUnfinishedWork(Drain drain) {
         List<HeldLease> unfinished = holds.heldLeases().filter(held -> held.holders().hasFinishOnCancelWork()).toList();
         if (!unfinished.isEmpty()) {
-            LOG.warn("Closing cancels work with finishOnCancel under the lock {}{}, because the drain timeout of {} ms "
-                            + "is over. To let such work finish, raise the builder's drainTimeout, or "
+            LOG.warn("Closing cancels work that was meant to finish under the lock {}{}, because the drain timeout of "
+                            + "{} ms is over. To let such work finish, raise the builder's drainTimeout, or "
                             + "redislock.drain-timeout in Spring Boot",
                     WireText.shown(unfinished.get(unfinished.size() - 1).key()), andOthers(unfinished),
                     drain.timeout().toMillis());

@@ -23,7 +23,7 @@ class DrainTest {
 
     private static final Duration DRAIN = Duration.ofMinutes(5);
     private static final LockOptions FINISHING = LockOptions.defaults().finishOnCancel();
-    private static final String CUT_OFF_WARNING = "Closing cancels work with finishOnCancel";
+    private static final String CUT_OFF_WARNING = "Closing cancels work that was meant to finish";
     private static final String WAITING_NOTICE = "Closing waits";
 
     private final VirtualLocks virtual = new VirtualLocks();

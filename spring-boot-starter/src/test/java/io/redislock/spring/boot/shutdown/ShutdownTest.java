@@ -78,7 +78,8 @@ class ShutdownTest {
 
         assertThat(job.outcome).succeedsWithin(Await.PATIENCE).isEqualTo("cancel");
         assertThat(FlushedLog.read(log)).containsOnlyOnce(
-                "Closing cancels work with finishOnCancel under the lock \"job\", because the drain timeout of 0 ms");
+                "Closing cancels work that was meant to finish under the lock \"job\", because the drain timeout of "
+                        + "0 ms");
         Await.until("the job's error is logged",
                 () -> log.getAll().contains("the locks were closed and their drain timeout was over"));
     }
