@@ -16,7 +16,7 @@
     <maven.install.skip>true</maven.install.skip>
     <maven.deploy.skip>true</maven.deploy.skip>
     <jmh.version>1.37</jmh.version>
-    <redisson.version>4.8.0</redisson.version>
+    <redisson.version>4.9.0</redisson.version>
     <shedlock.version>7.10.1</shedlock.version>
     <spring-boot.version>4.2.1</spring-boot.version>
     <spring-integration.version>7.2.0</spring-integration.version>

@@ -10,7 +10,7 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.regex.Pattern;
 
-/** The recipes as docs/guide.md prints them, but for the address of Redis and, if asked, the periods of the jobs. */
+/** The recipes as the manual prints them, but for the address of Redis and, if asked, the periods of the jobs. */
 final class Guide {
 
     /** Each text of the page, and what replaces it. A run may now outlast its period, so it skips later ticks. */
@@ -31,8 +31,15 @@ final class Guide {
         this.page = page;
     }
 
+    /** The guide's job is a short form of the first in jobs.md, and its cache recipe goes on in caches.md. */
     static Guide asPrinted() throws IOException {
-        return new Guide(Files.readString(Documentation.topFolder().resolve("docs/guide.md")));
+        String guide = read("guide.md");
+        return new Guide(replace(guide, guide.split("\n## A scheduled job\n")[1].split("\n## ")[0], read("jobs.md"))
+                + Documentation.section("The singleFlight method").split("\n### ")[0]);
+    }
+
+    private static String read(String page) throws IOException {
+        return Files.readString(Documentation.topFolder().resolve("docs").resolve(page));
     }
 
     static Guide withShorterPeriods() throws IOException {
@@ -45,8 +52,7 @@ final class Guide {
 
     /** Adds the configuration of docs/redis-setup.md, with this address. */
     Guide withLocksOn(String url) throws IOException {
-        String separate = Files.readString(Documentation.topFolder().resolve("docs/redis-setup.md"));
-        String configuration = separate.split("\n## A separate Redis for locks\n")[1].split("\n## ")[0];
+        String configuration = read("redis-setup.md").split("\n## A separate Redis for locks\n")[1].split("\n## ")[0];
         return new Guide(page + replace(configuration, "redis://locks.internal:6379", url));
     }
 
@@ -63,8 +69,7 @@ final class Guide {
 
     /** The YAML blocks as one application.yml, with these settings in place of the URL of Redis. */
     String yaml(List<String> redis) {
-        List<String> withoutKubernetes = blocks("yaml").stream().filter(block -> !block.startsWith("spec:")).toList();
-        String yaml = String.join("---\n", withoutKubernetes);
+        String yaml = String.join("---\n", blocks("yaml"));
         yaml = replace(yaml, "connection.url: redis://localhost:6379", ""); // the service has Spring Data Redis
         return replace(yaml, "url: redis://localhost:6379", String.join("\n    ", redis));
     }

@@ -193,7 +193,7 @@ internal class TickOutcomesTest : JobInstances() {
         standby.trigger()
 
         standby.awaitOutcomes("missed")
-        assertThat(FlushedLog.read(log)).contains("advice has declined it")
+        assertThat(FlushedLog.read(log)).contains("an aspect has skipped the job")
     }
 
     @ParameterizedTest

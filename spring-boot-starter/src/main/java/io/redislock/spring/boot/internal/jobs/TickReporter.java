@@ -54,7 +54,8 @@ final class TickReporter {
         if (oncePerMinute.tryAcquire("missed")) {
             LOG.warn("This instance has missed the tick {} of the job {}: {}. Another instance may have run it, so "
                     + "check that before you repeat the run. Further misses are logged once a minute", due, job,
-                    obstacle == null ? "it saw no run begin in time, or advice has declined it"
+                    obstacle == null ? "no run was seen to begin in time. Either the instance that claimed the tick "
+                            + "has stopped, or an aspect has skipped the job"
                             : obstacle.getMessage());
         }
     }
