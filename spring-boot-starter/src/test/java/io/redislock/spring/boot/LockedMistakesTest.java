@@ -1,6 +1,6 @@
 package io.redislock.spring.boot;
 
-import io.redislock.spring.boot.internal.Refusals;
+import io.redislock.spring.boot.internal.StartupMistakes;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
 
@@ -126,7 +126,7 @@ class LockedMistakesTest {
     @ParameterizedTest
     @MethodSource("mistakes")
     void mistakeIsRefusedWithItsRemedy(Object bean, String mistake, String remedy) {
-        Refusals refusals = new Refusals();
+        StartupMistakes refusals = new StartupMistakes();
         LockedMethods methods = new LockedMethods(
                 new StaticListableBeanFactory().getBeanProvider(ReactiveRedisLocks.class), new StandardEnvironment(),
                 () -> true, refusals);

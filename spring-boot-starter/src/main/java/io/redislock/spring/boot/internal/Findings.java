@@ -19,10 +19,10 @@ public final class Findings {
 
     private final Method method;
     private final List<String> suppressedNames;
-    private final Refusals refusals;
+    private final StartupMistakes refusals;
     private final Set<String> logged = ConcurrentHashMap.newKeySet();
 
-    public Findings(Method method, Locked locked, Refusals refusals) {
+    public Findings(Method method, Locked locked, StartupMistakes refusals) {
         this.method = method;
         this.suppressedNames = List.of(locked.suppressWarnings());
         this.refusals = refusals;

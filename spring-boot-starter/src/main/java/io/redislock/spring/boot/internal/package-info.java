@@ -1,7 +1,7 @@
 /**
  * The implementation of the starter. Nothing in this package or its subpackages is API. This package itself contains
  * only {@code HiddenFields}, and what the subpackages need to fail a startup: the exception, its failure analyzer, and
- * {@code Refusals}.
+ * {@code StartupMistakes}.
  *
  * <p>Four subpackages implement {@code @Locked}. Each may depend only on those that follow it:
  * <ol>

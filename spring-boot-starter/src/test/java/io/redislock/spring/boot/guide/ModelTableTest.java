@@ -127,8 +127,8 @@ class ModelTableTest {
     private String disconnect(ObservedWork work) {
         int port = web.getEnvironment().getRequiredProperty("local.server.port", Integer.class);
         try (Socket socket = new Socket("127.0.0.1", port)) {
-            socket.getOutputStream().write(("POST /" + work.key + " HTTP/1.1\r\nHost: shop\r\nContent-Length: 0\r\n\r\n")
-                    .getBytes(StandardCharsets.UTF_8));
+            String request = "POST /" + work.key + " HTTP/1.1\r\nHost: shop\r\nContent-Length: 0\r\n\r\n";
+            socket.getOutputStream().write(request.getBytes(StandardCharsets.UTF_8));
             Await.until("the work has begun", work::hasBegun);
         } catch (IOException failed) {
             throw new UncheckedIOException(failed);

@@ -4,7 +4,7 @@ import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.reactor.internal.thread.AsyncLogger;
 import io.redislock.spring.boot.internal.HiddenFields;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
-import io.redislock.spring.boot.internal.Refusals;
+import io.redislock.spring.boot.internal.StartupMistakes;
 import io.redislock.spring.boot.internal.coroutine.SubscribedCoroutines;
 import io.redislock.spring.boot.internal.jobs.JobSchedule;
 import io.redislock.spring.boot.internal.jobs.SchedulerStack;
@@ -24,7 +24,7 @@ import static io.redislock.spring.boot.internal.audit.OptionalBeans.namesOf;
  * Checks the guesses about other libraries' internals whose failure would silently switch a protection off. A wrong one
  * fails the startup if the beans show that the application needs the protection, and is otherwise logged as an error.
  */
-record GuessChecks(ConfigurableListableBeanFactory beans, Refusals refusals) {
+record GuessChecks(ConfigurableListableBeanFactory beans, StartupMistakes refusals) {
 
     /** Call this once all singletons exist. */
     void check(Set<Method> lockedMethods) {

@@ -2,7 +2,7 @@ package io.redislock.spring.boot.internal.audit;
 
 import io.redislock.spring.boot.internal.Findings;
 import io.redislock.spring.boot.internal.Mistake;
-import io.redislock.spring.boot.internal.Refusals;
+import io.redislock.spring.boot.internal.StartupMistakes;
 import io.redislock.spring.boot.internal.advice.MockDetector;
 import io.redislock.spring.boot.internal.locked.LockedAdviceChainFactory;
 import io.redislock.spring.boot.internal.locked.LockedAnnotationDeclaration;
@@ -36,7 +36,7 @@ final class LockedBeanChecks {
             "org.springframework.modulith.events.core.EventPublicationRegistry";
 
     private final ConfigurableListableBeanFactory beans;
-    private final Refusals refusals;
+    private final StartupMistakes refusals;
     private final Set<Class<?>> examinedClasses = ConcurrentHashMap.newKeySet();
     private final Map<Method, Findings> findingsByMethod = new ConcurrentHashMap<>();
     // These maps name the controller and the declarative HTTP client that have a locked method. If both inherit the
@@ -45,7 +45,7 @@ final class LockedBeanChecks {
     private final Map<Method, String> controllers = new ConcurrentHashMap<>();
     private final Map<Method, String> clients = new ConcurrentHashMap<>();
 
-    LockedBeanChecks(ConfigurableListableBeanFactory beans, Refusals refusals) {
+    LockedBeanChecks(ConfigurableListableBeanFactory beans, StartupMistakes refusals) {
         this.beans = beans;
         this.refusals = refusals;
     }

@@ -2,7 +2,7 @@ package io.redislock.spring.boot.internal.leader;
 
 import io.redislock.spring.boot.Leader;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
-import io.redislock.spring.boot.internal.Refusals;
+import io.redislock.spring.boot.internal.StartupMistakes;
 import io.redislock.spring.boot.internal.advice.MockDetector;
 import io.redislock.spring.boot.internal.advice.ProxyIntrospection;
 import io.redislock.spring.boot.internal.locked.LockedAnnotationDeclaration;
@@ -55,7 +55,7 @@ public final class LeaderFinder implements BeanPostProcessor {
     /** Creates the lazy beans among the leaders, and reports all mistakes in one exception. */
     List<Candidacy> findCandidacies() {
         Map<String, Candidacy> byKey = new LinkedHashMap<>();
-        Refusals refusals = new Refusals();
+        StartupMistakes refusals = new StartupMistakes();
         List<LeaderMethod> found = List.of();
         // Creating a lazy leader can reveal others among its dependencies.
         for (List<LeaderMethod> all = findAll(); !all.equals(found); found = all, all = findAll()) {

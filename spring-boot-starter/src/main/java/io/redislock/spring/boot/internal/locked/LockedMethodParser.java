@@ -5,7 +5,7 @@ import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.internal.Findings;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
 import io.redislock.spring.boot.internal.Mistake;
-import io.redislock.spring.boot.internal.Refusals;
+import io.redislock.spring.boot.internal.StartupMistakes;
 import io.redislock.spring.boot.internal.jobs.Job;
 import io.redislock.spring.boot.internal.jobs.JobEnvironment;
 import io.redislock.spring.boot.internal.jobs.JobSchedule;
@@ -21,7 +21,7 @@ import org.springframework.core.env.Environment;
 
 /** Checks an annotation and the signature of its method, and makes a {@link LockedMethod} of them. */
 record LockedMethodParser(LazyLocksBeanLookup locks, Environment environment, JobEnvironment jobs,
-        Refusals refusals) {
+        StartupMistakes refusals) {
 
     /** Returns nothing if the annotation is invalid, which has then been added to the refusals. */
     Optional<LockedMethod> parse(LockedAnnotationDeclaration declaration) {

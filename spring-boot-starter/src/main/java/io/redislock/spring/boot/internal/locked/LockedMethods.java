@@ -2,7 +2,7 @@ package io.redislock.spring.boot.internal.locked;
 
 import io.redislock.reactor.ReactiveRedisLocks;
 import io.redislock.spring.boot.Locked;
-import io.redislock.spring.boot.internal.Refusals;
+import io.redislock.spring.boot.internal.StartupMistakes;
 import io.redislock.spring.boot.internal.jobs.Job;
 import io.redislock.spring.boot.internal.jobs.JobEnvironment;
 import io.redislock.spring.boot.internal.jobs.JobSchedule;
@@ -46,7 +46,7 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor
 
     /** @param on asked only once a class has a locked method */
     public LockedMethods(ObjectProvider<ReactiveRedisLocks> locks, Environment environment, BooleanSupplier on,
-            Refusals refusals) {
+            StartupMistakes refusals) {
         this.on = on;
         this.locksProvider = locks;
         this.parser = new LockedMethodParser(new LazyLocksBeanLookup(locks::getObject), environment,
@@ -97,7 +97,7 @@ public final class LockedMethods extends StaticMethodMatcherPointcutAdvisor
                 in(targetClass).get(LockedAnnotationDeclaration.findMostSpecificMethod(method, targetClass)));
     }
 
-    Refusals refusals() {
+    StartupMistakes refusals() {
         return parser.refusals();
     }
 

@@ -3,7 +3,7 @@ package io.redislock.spring.boot.internal.properties;
 import io.redislock.internal.protocol.KeyChange;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
-import io.redislock.spring.boot.internal.Refusals;
+import io.redislock.spring.boot.internal.StartupMistakes;
 import java.time.Duration;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -54,7 +54,7 @@ public final class PropertyValueChecks {
         return BELOW_1000.matcher(duration).matches();
     }
 
-    public static void checkUnit(String name, String value, Refusals refusals) {
+    public static void checkUnit(String name, String value, StartupMistakes refusals) {
         if (looksLikeSeconds(value) && RARELY_BELOW_A_SECOND.matcher(name).matches()) {
             refusals.add(new LocksNotStartedException(NO_UNIT.formatted(name, value), ADD_UNIT.formatted(value), null));
         } else {

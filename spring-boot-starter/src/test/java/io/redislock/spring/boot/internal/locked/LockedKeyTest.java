@@ -8,7 +8,7 @@ import static org.junit.jupiter.params.provider.Arguments.arguments;
 import io.redislock.spring.boot.Locked;
 import io.redislock.spring.boot.internal.Findings;
 import io.redislock.spring.boot.internal.LocksNotStartedException;
-import io.redislock.spring.boot.internal.Refusals;
+import io.redislock.spring.boot.internal.StartupMistakes;
 import java.lang.reflect.Method;
 import java.util.ArrayList;
 import java.util.List;
@@ -281,7 +281,7 @@ class LockedKeyTest {
 
     private static LockedKey key(Method method, String expression, boolean several) {
         LockedAnnotationDeclaration lock = LockedAnnotationDeclaration.findAllIn(Renaming.class).get(method);
-        return new LockedKey(lock, expression, several, new Findings(method, lock.locked(), new Refusals()));
+        return new LockedKey(lock, expression, several, new Findings(method, lock.locked(), new StartupMistakes()));
     }
 
     interface Orders {

@@ -9,7 +9,7 @@ import org.springframework.context.aot.AbstractAotProcessor;
  * Collects the mistakes that keep an application from starting, so that one failure reports them all. A mistake that
  * is found after the startup, as in a lazy bean, is thrown at once.
  */
-public final class Refusals {
+public final class StartupMistakes {
 
     @GuardedBy("this")
     private final Map<String, LocksNotStartedException> byMessage = new LinkedHashMap<>();
