@@ -3,7 +3,9 @@ package io.redislock.simulation;
 import static io.redislock.simulation.SimulationLoop.NEVER;
 
 import io.redislock.LockOptions;
+import io.redislock.internal.protocol.RequiredReplicas;
 import io.redislock.reactor.RedisLock;
+import io.redislock.reactor.internal.work.UndecoratedGrantedLock;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -100,7 +102,23 @@ final class Call {
     }
 
     boolean joins(String key) {
-        return options.isReentrant() && enclosing(key) != null;
+        return options.isReentrant() ? enclosing(key) != null
+                : locks.get(key) instanceof UndecoratedGrantedLock lock && lock.hasJoined()
+                        && readerToJoin(key) != null;
+    }
+
+    /** The innermost enclosing call whose read lock can serve this one, if this is a reader without a minimum hold. */
+    Call readerToJoin(String key) {
+        if (!options.isReadLock() || !options.holdAtLeast().isZero() || !options.holdAfter().isZero()) {
+            return null;
+        }
+        Call around = enclosing(key);
+        while (around != null && (around.joins(key) || !around.options.isReadLock()
+                || options.isFenced() && !around.options.isFenced()
+                || !RequiredReplicas.of(options).areCoveredBy(around.options))) {
+            around = around.enclosing(key);
+        }
+        return around;
     }
 
     boolean isExclusive() {

@@ -31,6 +31,7 @@ record CallRules(Scenario scenario, History history) {
             }
             if (call.wasGranted()) {
                 checkWorkStopsInTime(call);
+                checkReaderJoins(call);
                 history.faults.forEach(fault -> checkLossIsReported(call, fault));
                 history.faults.forEach(fault -> checkExpiryIsReported(call, fault));
                 history.faults.forEach(fault -> checkRevocationStops(call, fault));
@@ -120,6 +121,22 @@ record CallRules(Scenario scenario, History history) {
             call.maxHold().ifPresent(maxHold -> requireByDeadline(Rule.TIMES_COUNT_FROM_GRANT, call, call.workEnded,
                     call.granted + maxHold.toNanos() + TOLERANCE_NANOS, "works"));
         }
+    }
+
+    /** A lease that may end sooner than the call's own need not serve it. */
+    private void checkReaderJoins(Call call) {
+        for (String key : call.keys) {
+            Call reader = call.readerToJoin(key);
+            if (reader != null && !call.joins(key) && reader.workEnded > call.granted
+                    && longestHold(reader).compareTo(longestHold(call)) >= 0
+                    && history.isCalm(reader.granted, call.granted) && !mayHaveExpired(reader, call.granted)) {
+                history.violate(Rule.NO_NEEDLESS_WAIT, call.granted, call, "does not join " + reader);
+            }
+        }
+    }
+
+    private static Duration longestHold(Call call) {
+        return call.maxHold().orElse(call.options.expiry());
     }
 
     private void checkExpiryIsReported(Call call, Injected pause) {
