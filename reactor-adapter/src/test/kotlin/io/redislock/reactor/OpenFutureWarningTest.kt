@@ -57,6 +57,21 @@ internal class OpenFutureWarningTest {
     }
 
     @Test
+    fun fiftyOpenFuturesDrawThreeWarningsAnHour() {
+        val pending = CompletableDeferred<Int>()
+        repeat(50) { start(key = "key:$it") { pending } }
+        virtual.pass(expiry)
+        pending.complete(1)
+        assertThat(warnings()).hasSize(3)
+
+        virtual.pass(Duration.ofHours(1))
+        start { CompletableDeferred<Int>() }
+        virtual.pass(expiry)
+
+        assertThat(warnings()).hasSize(4)
+    }
+
+    @Test
     fun futureThatOutlastsALeaseWithoutRenewalDrawsTheWarning() {
         start(LockOptions.defaults().noRenewal()) { CompletableDeferred<Int>() }
 
@@ -97,8 +112,8 @@ internal class OpenFutureWarningTest {
 
     private data class Ticket(val answer: CompletableDeferred<Int>)
 
-    private fun start(options: LockOptions = locks.defaults(), block: () -> Any) =
-        CoroutineScope(Dispatchers.Unconfined).async { locks.withLockAndAwait("key", options) { block() } }
+    private fun start(options: LockOptions = locks.defaults(), key: String = "key", block: () -> Any) =
+        CoroutineScope(Dispatchers.Unconfined).async { locks.withLockAndAwait(key, options) { block() } }
 
     private fun warnings() = log.with("inside another object")
 }

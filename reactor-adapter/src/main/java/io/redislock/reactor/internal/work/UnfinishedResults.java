@@ -3,8 +3,12 @@ package io.redislock.reactor.internal.work;
 import io.redislock.LockLoss;
 import io.redislock.internal.protocol.WireText;
 import io.redislock.reactor.internal.thread.AsyncLogger;
+import io.redislock.reactor.internal.time.PerSubjectThrottle;
 import java.time.Duration;
 import java.util.Arrays;
+import java.util.Collections;
+import java.util.Map;
+import java.util.WeakHashMap;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.Flow;
 import java.util.concurrent.Future;
@@ -35,6 +39,13 @@ public final class UnfinishedResults {
                             && !isSubtype(type, "kotlinx.coroutines.flow.SharedFlow"));
         }
     };
+
+    /**
+     * Correct futures can be slow too, so each {@code ReactiveRedisLocks} warns of only three keys an hour. The map's
+     * keys are the issuers of the grants.
+     */
+    private static final Map<Object, PerSubjectThrottle> WARNING_LIMITS =
+            Collections.synchronizedMap(new WeakHashMap<>());
 
     private UnfinishedResults() {
     }
@@ -86,11 +97,18 @@ public final class UnfinishedResults {
         }
         String key = WireText.shown(lock.key());
         Mono<LockLoss> ranOut = lock.lost().filter(loss -> loss == LockLoss.EXPIRED);
-        hold.add(Mono.firstWithSignal(ranOut, scope.time().delay(scope.expiryOptionOfLastLock())).subscribe(late ->
-                AsyncLogger.LOCK_LOG.warn("The " + kindOfWork + " under the lock " + key + " has returned a future or "
-                        + "a Deferred that is still open after one expiry. The call waits for it and keeps the lock "
-                        + "meanwhile, even if it is cancelled. If the result needs no lock, return it inside another "
-                        + "object")));
+        Object issuer = scope.ownGrants().stream().findFirst().map(UndecoratedGrantedLock::issuer).orElse(scope.time());
+        hold.add(Mono.firstWithSignal(ranOut, scope.time().delay(scope.expiryOptionOfLastLock())).subscribe(late -> {
+            String message = "The " + kindOfWork + " under the lock " + key + " has returned a future or a Deferred "
+                    + "that is still open after one expiry. The call waits for it and keeps the lock meanwhile, even "
+                    + "if it is cancelled. If the result needs no lock, return it inside another object";
+            if (WARNING_LIMITS.computeIfAbsent(issuer,
+                    absent -> new PerSubjectThrottle(scope.time(), Duration.ofHours(1), 3)).tryAcquire(key)) {
+                AsyncLogger.LOCK_LOG.warn("{}", message);
+            } else {
+                AsyncLogger.LOCK_LOG.debug("{}", message);
+            }
+        }));
     }
 
     private static boolean isSubtype(@Nullable Class<?> type, String name) {
