@@ -82,6 +82,11 @@ public final class LettuceLockStore implements LockStore, InFlightLimiterProvide
     }
 
     @Override
+    public void timeOutAttemptsAwaitingConnection(String keyOnTheWire) {
+        connections.to(keyOnTheWire).attemptsInOutage().timeOutFromNowOn();
+    }
+
+    @Override
     public long nanosSinceHoldBack(LockKey key) {
         return connections.to(key.onTheWire()).holdBack().nanosSinceEnd();
     }

@@ -87,6 +87,10 @@ public interface LockStore {
         return unreachable(key, timeout);
     }
 
+    /** From now on, no attempt waits for a connection to this key's server, unless it may have run already. */
+    default void timeOutAttemptsAwaitingConnection(String keyOnTheWire) {
+    }
+
     /**
      * How long ago this key's server last stopped holding back acquisitions: negative while it still does, and
      * {@link Long#MAX_VALUE} if it never has.

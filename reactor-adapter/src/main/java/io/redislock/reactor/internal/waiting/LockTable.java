@@ -131,6 +131,10 @@ public final class LockTable implements KeyWatcher, LocalWaitersLeaseListener {
     /** Ends the waits and leases that closing no longer allows. */
     public void dismiss() {
         entries.values().forEach(LockEntry::dismiss);
+        if (environment.shutdown().isClosed()) {
+            // This comes last, or a waiter would hear of a timeout instead of the closing.
+            entries.keySet().forEach(environment.store()::timeOutAttemptsAwaitingConnection);
+        }
     }
 
     // ---- holders --------------------------------------------------------------------------------------------------

@@ -65,6 +65,7 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
     private final Deadlines timeouts = new Deadlines(TimeSource.SYSTEM);
     private final InFlightLimiter window;
     private final HoldBack holdBack = new HoldBack();
+    private final AttemptsInOutage attemptsInOutage = new AttemptsInOutage();
     private final NewServerDetector detector = new NewServerDetector(holdBack);
     private final PerSubjectThrottle outOfStepWarnings =
             new PerSubjectThrottle(TimeSource.SYSTEM, Duration.ofMinutes(1), 1);
@@ -463,6 +464,10 @@ public final class PrimaryConnection implements RedisConnectionStateListener {
         disconnect();
         search(OUT_OF_STEP);
         outOfStepAgain = false;
+    }
+
+    public AttemptsInOutage attemptsInOutage() {
+        return attemptsInOutage;
     }
 
     public HoldBack holdBack() {

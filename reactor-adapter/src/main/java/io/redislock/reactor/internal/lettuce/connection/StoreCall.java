@@ -113,7 +113,8 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
     private record Resend<R>(StoreCommand<R> command, Consumer<? super StoreCommand<R>> route) {
     }
 
-    private static final class Exchange<R, T> extends Deadline implements Subscription, StoreCommand.Listener<R> {
+    private static final class Exchange<R, T> extends Deadline
+            implements Subscription, StoreCommand.Listener<R>, AttemptsInOutage.Attempt {
 
         private static final Duration BUSY_PAUSE = Duration.ofMillis(100);
 
@@ -137,6 +138,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
         private @Nullable Aftermath<T> aftermath;
         /** The last BUSY or Cluster error that has delayed the request, for the message of a timeout. */
         private volatile @Nullable String lastError;
+        private volatile @Nullable AttemptsInOutage listedIn;
 
         Exchange(StoreCall<R, T> call, CoreSubscriber<? super Answer<T>> actual) {
             this.call = call;
@@ -157,7 +159,32 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                 if (phase == SENT) { // else that cancel may have found nothing to withdraw
                     to.timeouts().set(this, call.timeout);
                     to.send(first);
+                    if (call.purpose == Purpose.ACQUISITION && !to.isConnected()) {
+                        listIn(to.attemptsInOutage());
+                    }
                 }
+            }
+        }
+
+        private void listIn(AttemptsInOutage attempts) {
+            listedIn = attempts;
+            attempts.add(this);
+            if (phase != SENT) { // The call may have ended before it was listed.
+                unlist();
+            }
+        }
+
+        private void unlist() {
+            AttemptsInOutage attempts = listedIn;
+            if (attempts != null) {
+                attempts.remove(this);
+            }
+        }
+
+        @Override
+        public void timeOutIfUnwritten() {
+            if (!mayHaveRun(Objects.requireNonNull(command, "set before it is listed"), null)) {
+                due();
             }
         }
 
@@ -166,6 +193,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
             if (PHASE.getAndSet(this, OVER) == SENT) {
                 actual = null;
                 unset();
+                unlist();
                 StoreCommand<R> current = command;
                 if (current != null) {
                     current.withdraw();
@@ -436,6 +464,7 @@ public final class StoreCall<R, T> extends Mono<Answer<T>> {
                 return null;
             }
             unset();
+            unlist();
             CoreSubscriber<? super Answer<T>> subscriber = actual;
             actual = null;
             return subscriber;
